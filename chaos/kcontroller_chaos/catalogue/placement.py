@@ -23,6 +23,8 @@ ZOOKEEPER = "zookeeper"
 """The target of faults on ZooKeeper's servers."""
 SERVER_OF = "server-of:"
 """Followed by a node target: the ZooKeeper server that holds the session of that node."""
+GENERATED_ID_PREFIX = "drawn-"
+"""The start of the id of each generated action."""
 SAME = "same"
 """The node of the fault that `when` names."""
 _NODES = (

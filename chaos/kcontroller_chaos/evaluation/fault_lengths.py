@@ -7,13 +7,12 @@ from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.catalogue.limits import OUTAGE_LIMITS
-from kcontroller_chaos.effects import ZOOKEEPER, LinkCut
+from kcontroller_chaos.catalogue.placement import GENERATED_ID_PREFIX
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.recovery import FaultRecord
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.wording import abridge
 
-GENERATED_ID_PREFIX = "drawn-"
 SIMULATED = "simulated"
 """The version of ZooKeeper in the run.json of a simulated run."""
 _MARGIN_US = 1_000_000
@@ -51,18 +50,8 @@ def overruns(history: History, faults: Sequence[FaultRecord], plan: Plan | None)
 def overrun_notes(found: Sequence[Overrun]) -> Iterator[str]:
     """Yields a note for each listed fault. No author chose the length of a generated one."""
     for overrun in found:
-        fault = overrun.fault
-        if str(fault.fault).startswith(GENERATED_ID_PREFIX):
-            continue
-        note = f"{overrun}, because healing waits until the fault is observed"
-        cuts_zookeeper = any(cut.link == ZOOKEEPER for cut in fault.effects_of(LinkCut))
-        if (
-            cuts_zookeeper
-            and fault.request["fault_kind"] == "partition"
-            and not fault.request["parameters"].get("probe")
-        ):
-            note += "; with `probe = true`, the cut ends on time"
-        yield note
+        if not str(overrun.fault.fault).startswith(GENERATED_ID_PREFIX):
+            yield f"{overrun}, because healing waits until the fault is observed"
 
 
 def restart_notes(history: History, run: Mapping[str, Any], plan: Plan | None) -> Iterator[str]:

@@ -13,9 +13,11 @@ When and where a fault starts:
     triggers           waiting for the triggers of `when` and `until`
     znode_triggers     the triggers that changes to znodes fire
     order              keeping the campaign's order when faults take longer than planned
+    lateness           moving the rest of the schedule when a fault ends late
     admission          whether a fault may start now
     claims             the resources that active faults hold exclusively
     targets            resolving a target, such as `controller`, to nodes
+    logged_roles       the controller and the leaders while ZooKeeper is down
 
 How a fault runs:
     fault_runner       injecting, observing and healing one fault, also for the `chaos` fixture

@@ -16,13 +16,23 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.catalogue.placement import SAME, SERVER_OF, interrupts, is_crash_point
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._outages import zookeeper_was_down
 from kcontroller_chaos.faults._processes import SignalFault
+from kcontroller_chaos.faults._reactions import EXPIRY_TIMEOUTS
 from kcontroller_chaos.feed import Event, Feed, writer_is
 from kcontroller_chaos.injection import EVERYTHING, NETWORK, NO_NODE, NO_SESSION, PROCESS, SESSION, Injection
 from kcontroller_chaos.runner.claims import Claims
 from kcontroller_chaos.runner.interruption import Interruptible
+from kcontroller_chaos.runner.logged_roles import LoggedRoles
 from kcontroller_chaos.runner.order import POLL_US, Order
-from kcontroller_chaos.runner.targets import TARGET_S, explain_missing_target, needs_session, resolve, target_session
+from kcontroller_chaos.runner.targets import (
+    TARGET_S,
+    explain_missing_target,
+    is_role,
+    needs_session,
+    resolve,
+    target_session,
+)
 from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
@@ -53,6 +63,7 @@ class Admission:
     claims: Claims = field(default_factory=Claims)
     interruptible: dict[str, Interruptible] = field(default_factory=dict)
     """The active faults that a later one may interrupt, by id."""
+    _successor_due_us: dict[str, int] = field(default_factory=dict)
 
     async def admit(self, action: Action, fault: Fault) -> list[Injection]:
         """Waits until the fault may start, and returns one Injection per target."""
@@ -79,7 +90,9 @@ class Admission:
             if not fault.on_zookeeper and (self.cluster.has(BROKERS) or self._may_retry(action, retry_until_us)):
                 await self._check_reconnected([on for on in members if waited or self._awaits_session(action, on)])
         except KControllerError:
-            if not self._may_retry(action, retry_until_us if nodes else 0) or self._down_by_plan(action, nodes):
+            if self._awaits_successor(action, nodes):
+                self.order.lateness.postpone(action)
+            elif not self._may_retry(action, retry_until_us if nodes else 0) or self._down_by_plan(action, nodes):
                 raise
             return []
         return [] if self.order.must_wait_for(action.id, self._holders(fault, members)) else members
@@ -88,6 +101,16 @@ class Admission:
         """Whether it is before `until_us`, or a fault that the campaign puts before this one was active only recently."""
         free_us = self.order.since_predecessors_us(action.id)
         return self.clock.now_us() < until_us or (free_us is not None and free_us <= scaled(CONFLICT_TIMEOUT_S) * 1e6)
+
+    def _awaits_successor(self, action: Action, nodes: Sequence[int]) -> bool:
+        """Whether the target is a role that a killed broker keeps until its session expires. Only a gate waits for that."""
+        timetable = self.schedule.timetable
+        if timetable is None or not timetable.gate or not is_role(str(action.target)) or not nodes:
+            return False
+        if nodes[0] in self.cluster.all_running or not self._down_by_plan(action, nodes):
+            return False
+        expiry_us = round(scaled(EXPIRY_TIMEOUTS * self.cluster.session_timeout_ms / 1000) * 1e6)
+        return self.clock.now_us() < self._successor_due_us.setdefault(action.id, self.clock.now_us() + expiry_us)
 
     def _awaits_session(self, action: Action, on: Injection) -> bool:
         """Whether a node without a session gets time to open one: it does, unless the fault is meant to overlap another."""
@@ -130,6 +153,8 @@ class Admission:
                         return members
                     why = f"{earlier} is scheduled first and has not started"
                     wait_s = min(wait_s, RECOVERY_POLL_S)
+                elif self.order.too_close(action):  # that ends with time, not with a claim
+                    wait_s = min(wait_s, RECOVERY_POLL_S)
             except KControllerError as error:
                 why = str(error)
                 wait_s = min(wait_s, RECOVERY_POLL_S)
@@ -146,6 +171,8 @@ class Admission:
         if SESSION in fault.claims and action.if_possible:
             for on in members:
                 holders += self._session_holders(on.node)
+        if not interrupts(action.when):
+            holders += self.order.too_close(action)
         if not holders:
             return None
         target = "ZooKeeper" if members[0].node == NO_NODE else f"node {members[0].node}"
@@ -195,12 +222,18 @@ class Admission:
             return self._node_of(str(action.when).partition(":")[2])
         if action.target == "any" and is_crash_point(action.when) and interrupts(action.when):
             return tuple(self.cluster.nodes)  # a node that is down may start and reach the point
-        while not (nodes := await resolve(self.cluster, str(action.target), draw)):
+        while not (nodes := await resolve(self.cluster, str(action.target), draw, self._logged_roles())):
             if self.clock.now_us() > deadline_us:
                 why = await explain_missing_target(self.cluster, str(action.target))
                 raise EnvironmentFailure(f"no node matched the target {action.target!r} within {timeout_s:g} s{why}")
             await self.clock.sleep_us(POLL_US)
         return nodes
+
+    def _logged_roles(self) -> LoggedRoles | None:
+        """Asking ZooKeeper while it is down would delay the fault until it is back."""
+        if self.schedule.timetable is None or not zookeeper_was_down(self.feed, since=self.feed.position):
+            return None
+        return LoggedRoles(self.feed)
 
     def _node_of(self, fault: str) -> tuple[int, ...]:
         """Returns the node of an earlier fault. If it has several, returns the first that is running."""

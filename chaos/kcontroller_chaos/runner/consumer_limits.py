@@ -1,4 +1,4 @@
-"""Extends the default time limits after a fault has ended a consumer, whose group then waits for its session."""
+"""Extends the default time limits for faults that wait for a session: a consumer's in its group, or a broker's in a gate."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.keys import OVERTIME_S
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import WorkloadSpec
+from kcontroller_chaos.faults._reactions import EXPIRY_TIMEOUTS
 from kcontroller_chaos.faults.graceful_stop import GracefulStop
 from kcontroller_chaos.faults.kill import Kill
 from kcontroller_chaos.workloads.command.workload import Command
@@ -36,4 +37,11 @@ def overtime_s(campaign: Campaign, schedule: Schedule) -> float:
     kills = sum(
         action.target in targets and action.kind in (Kill.kind, GracefulStop.kind) for action in schedule.actions
     )
-    return OVERTIME_S + kills * longest_block_s(kills)
+    return OVERTIME_S + kills * longest_block_s(kills) + _lateness_s(campaign, schedule)
+
+
+def _lateness_s(campaign: Campaign, schedule: Schedule) -> float:
+    """In a gate, each listed fault may delay the rest of the schedule until a session has expired."""
+    if schedule.timetable is None or not schedule.timetable.gate:
+        return 0
+    return len(campaign.faults) * EXPIRY_TIMEOUTS * campaign.cluster.session_timeout_ms / 1000

@@ -23,6 +23,7 @@ from kcontroller_chaos.catalogue.placement import node_target
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults.expiry_storm import ExpiryStorm
 from kcontroller_chaos.faults.session_expiry import SessionExpiry
+from kcontroller_chaos.runner.logged_roles import LoggedRoles
 from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -34,14 +35,20 @@ TARGET_S = 5.0
 """How long to wait for a target to exist. There is no `controller` during an election, for example."""
 
 
-async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> tuple[int, ...]:
-    """Returns the nodes that match `target` now, possibly none. Raises EnvironmentFailure for an unknown target."""
+async def resolve(
+    cluster: Cluster, target: str, draw: Callable[[int], int], logged: LoggedRoles | None = None
+) -> tuple[int, ...]:
+    """Returns the nodes that match `target` now, possibly none. Raises EnvironmentFailure for an unknown target.
+
+    With `logged`, ZooKeeper is not asked for the controller or a leader.
+    """
+    roles = logged or cluster
     name, _, argument = node_target(target).partition(":")
     running = cluster.running
     if name == "any":
         return running
     if name == "others":
-        controller = await cluster.controller()
+        controller = await roles.controller()
         return () if controller is None else tuple(node for node in running if node != controller)
     if name == "rack":
         racks = cluster.racks
@@ -50,16 +57,21 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
         number = int_or_none(argument)
         match = number if number in cluster.all_nodes else None
     elif name in ("controller", "new-controller"):
-        match = await cluster.controller()
+        match = await roles.controller()
     elif name == "random":
         match = running[draw(len(running))] if running else None
     elif name == "owner-of":
         match = await owner_of(cluster, argument)
     elif name == "leader-of":
-        match = await _leader(cluster, argument)
+        match = await _leader(roles, argument)
     else:
         raise EnvironmentFailure(f"the target {target!r} is not supported by this backend")
     return () if match is None else (match,)
+
+
+def is_role(target: str) -> bool:
+    """Whether the target passes to another broker when the session of its node ends."""
+    return target.partition(":")[0] in ("controller", "new-controller", "leader-of")
 
 
 async def owner_of(cluster: Cluster, path: str) -> int | None:
@@ -100,7 +112,7 @@ async def explain_missing_target(cluster: Cluster, target: str) -> str:
     return f": {reason}; {await cluster.describe_znodes(path)}"
 
 
-async def _leader(cluster: Cluster, partition: str) -> int | None:
+async def _leader(roles: Cluster | LoggedRoles, partition: str) -> int | None:
     topic, _, text = partition.rpartition("-")
     number = int_or_none(text)
-    return None if number is None else await cluster.leader(TopicPartition(topic, number))
+    return None if number is None else await roles.leader(TopicPartition(topic, number))

@@ -17,15 +17,17 @@ from tests.tools.stored_runs import unpacked
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 LATER = {
+    "allow_overlap": False,
     "layout_configs": True,
     "plugin_defaults": "2.0",
+    "probe": True,
     "request_timeout_s": 3,
     "session_timeout_ms": 2000,
     "spread_s": 1,
     "strict_policies": True,
 }
 """Another value than the former one for each key."""
-STATED_OTHERWISE = ("layout_configs", "spread_s")
+STATED_OTHERWISE = ("layout_configs", "probe", "spread_s")
 """A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
 SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 KILL = """
@@ -105,6 +107,7 @@ def values_in(spec):
     campaign = spec.load_campaign()
     values = dict(campaign.defaults)
     values |= {key: getattr(campaign.cluster, key) for key in values if hasattr(campaign.cluster, key)}
+    values["allow_overlap"] = campaign.allow_overlap
     (producer,) = campaign.client_workloads
     return values | {key: getattr(producer.workload, key) for key in values if hasattr(producer.workload, key)}
 

@@ -46,6 +46,7 @@ NOT_DRAWN = {
         "produce.ready_s",
         "faults.spread_s",
         "campaign.delay_s",
+        "campaign.allow_overlap",
     },
     "sim ignores it": {"cluster.kafka_release"},
     "Kafka's controller may be elected again": {"kind failover_within"},

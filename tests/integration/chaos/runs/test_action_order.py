@@ -35,8 +35,11 @@ def fault_events(
     return [event for event in history_of(folder, tables, duration_s) if event["kind"].startswith("fault.")]
 
 
-def history_of(folder: Path, tables: list[str], duration_s: float = 12, status: int = 0) -> list[dict[str, Any]]:
-    head = f'[campaign]\nname = "c"\nduration_s = {duration_s}\n[[topics]]\nname = "orders"\nreplication_factor = 3\n'
+def history_of(
+    folder: Path, tables: list[str], duration_s: float = 12, status: int = 0, *, allow_overlap: bool = False
+) -> list[dict[str, Any]]:
+    head = f'[campaign]\nname = "c"\nduration_s = {duration_s}\nallow_overlap = {json.dumps(allow_overlap)}\n'
+    head += '[[topics]]\nname = "orders"\nreplication_factor = 3\n'
     (folder / "c.toml").write_text(head + "".join(tables))
     done = run_kcontroller("campaign", "run", "c.toml", "--backend", "sim", cwd=folder, timeout=scaled(120))
     assert done.returncode == status, done.stdout + done.stderr
@@ -190,8 +193,9 @@ def test_jitter_never_reorders_admin_actions(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("late", [PAUSE, 'kind = "late_ephemerals"'])
-def test_admin_action_keeps_its_time(tmp_path: Path, late: str) -> None:
-    events = history_of(tmp_path, [table("a", KILL, 1, 1), table("b", late, 1, 1.5, duration_s=1), creating(2)])
+def test_admin_action_keeps_its_time_with_allow_overlap(tmp_path: Path, late: str) -> None:
+    tables = [table("a", KILL, 1, 1), table("b", late, 1, 1.5, duration_s=1), creating(2)]
+    events = history_of(tmp_path, tables, allow_overlap=True)
     kinds = [event["kind"] for event in events]
     assert kinds.index("admin.invoke") < kinds.index("fault.healed")
 
@@ -284,5 +288,5 @@ def test_waits_for_a_node_that_is_down_until_a_predecessor_heals(tmp_path: Path)
 
 
 def test_optional_hold_is_not_delayed_by_unrelated_faults(tmp_path: Path) -> None:
-    events = history_of(tmp_path, [*LATE, holding("a", 1, if_possible=True), creating(1.5)])
+    events = history_of(tmp_path, [*LATE, holding("a", 1, if_possible=True), creating(1.5)], allow_overlap=True)
     check_order(events, "a observed", "next applied")

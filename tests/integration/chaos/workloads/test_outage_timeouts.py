@@ -137,22 +137,23 @@ def test_a_violation_names_the_writes_that_timed_out_but_were_stored():
 
 
 def test_a_cut_that_outlasts_its_duration_says_so():
-    summary = run(producer(timeout_s=1), fault("partition", mode="all", duration_s=1), max_longest_outage_s=5)
+    summary = run(
+        producer(timeout_s=1), fault("partition", mode="all", duration_s=1, probe=False), max_longest_outage_s=5
+    )
 
     (cut,) = summary.details["faults"]
     length = f"fault-0 (partition:all) lasted {(cut['healed_us'] - cut['applied_us']) / 1e6:.1f} s"
     assert f"{length}, although its `duration_s` is 1 s" in seen(summary)
     (note,) = notes_on_faults(summary)
     assert note.startswith(length)
-    assert "`probe = true`" in note
 
 
 def test_an_overrun_gets_no_note_without_a_producer():
-    assert run(fault("partition", mode="all", duration_s=1)).notes == []
+    assert run(fault("partition", mode="all", duration_s=1, probe=False)).notes == []
 
 
 def test_a_violation_omits_the_overrun_of_another_fault():
-    cut = fault("partition", mode="zookeeper", target="node:0", duration_s=1, id="cut")
+    cut = fault("partition", mode="zookeeper", target="node:0", duration_s=1, id="cut", probe=False)
     pause = table("[[faults]]", kind="pause", target="node:1", when="converged:cut", after_ms=2000, duration_s=4)
 
     summary = run(producer(timeout_s=1), cut, pause, max_longest_outage_s=2)
@@ -162,10 +163,8 @@ def test_a_violation_omits_the_overrun_of_another_fault():
 
 
 @pytest.mark.parametrize("mode", ["all", exhaustive("zookeeper")])
-def test_a_cut_with_a_probe_ends_on_time(mode):
-    summary = run(
-        producer(timeout_s=1), fault("partition", mode=mode, duration_s=1, probe=True), max_longest_outage_s=2
-    )
+def test_a_listed_cut_ends_on_time(mode):
+    summary = run(producer(timeout_s=1), fault("partition", mode=mode, duration_s=1), max_longest_outage_s=2)
 
     (cut,) = summary.details["faults"]
     assert cut["healed_us"] - cut["applied_us"] < 1.1e6
@@ -173,7 +172,7 @@ def test_a_cut_with_a_probe_ends_on_time(mode):
 
 
 def test_a_probe_notices_a_cut_that_was_not_made():
-    spec = spec_of(fault("partition", mode="zookeeper", duration_s=1, probe=True))
+    spec = spec_of(fault("partition", mode="zookeeper", duration_s=1))
 
     (summary,) = InProcessExecutor().run(
         [RunSpec(campaign=spec.campaign, backend="sim", keep=False, noop_fault="partition")]
@@ -241,7 +240,7 @@ EXPIRY = fault("session_expiry", mode="natural", duration_s=6)
         ),
         pytest.param([CUT], {}, None, id="no limit"),
         pytest.param([fault("partition", mode="zookeeper", target="node:2", duration_s=6)], LIMIT, None, id="follower"),
-        pytest.param([fault("partition", mode="all", duration_s=0.3, probe=True)], LIMIT, None, id="session survives"),
+        pytest.param([fault("partition", mode="all", duration_s=0.3)], LIMIT, None, id="session survives"),
         pytest.param([fault("session_expiry", mode="natural", duration_s=0)], LIMIT, None, id="expiry"),
         pytest.param(
             [fault("session_expiry", mode="server", duration_s=3)], LIMIT, None, id="closed session", marks=VARIANT
