@@ -66,6 +66,8 @@ SHUTDOWN_US = 2_000_000
 
 SLOW_ACK_US = 500_000
 """A longer wait for an acknowledgement is an outage even without an error, because a producer may retry silently."""
+RESUMPTION_US = 2_000_000
+"""An outage that ends this soon after a healing lasted until that healing. No verdict depends on it."""
 MAX_SILENCE_US = 2_000_000
 """A longer time in which a client records no write may be a gap in the observation."""
 CLIENT_RECOVERY_STEPS = 5

@@ -12,6 +12,7 @@ import dataclasses
 import datetime
 import functools
 import json
+import math
 import re
 import sys
 from collections.abc import Iterable, Mapping
@@ -92,6 +93,7 @@ class Key:
     choices: tuple[str, ...] = ()
     minimum: float | None = None
     maximum: float | None = None
+    accepts_inf: bool = False
 
     def check(self, value: Any) -> tuple[str, str] | None:
         """Returns a message and a hint if the value is invalid, otherwise None."""
@@ -131,6 +133,8 @@ class Key:
         )
 
     def _check_number(self, value: float) -> tuple[str, str] | None:
+        if self.accepts_inf and value == math.inf:
+            return None
         unit = f" {self.unit}" if self.unit else ""
         maximum = MAX_NUMBER if self.maximum is None else self.maximum
         if self.minimum is not None and value < self.minimum:

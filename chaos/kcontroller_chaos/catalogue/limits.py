@@ -6,7 +6,7 @@ To add one, add a row to `LIMITS` and a field to `Thresholds`. `evaluation.limit
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import Key
@@ -34,8 +34,18 @@ class Limit:
 
     @property
     def key(self) -> Key:
-        return Key(self.name, "number", f"upper limit on {self.subject}", unit=self.unit, minimum=0)
+        key = Key(self.name, "number", f"upper limit on {self.subject}", unit=self.unit, minimum=0)
+        if self is LOSS_LIMIT:
+            return replace(key, help=f"{key.help}; default: 0; inf means no limit", accepts_inf=True)
+        return key
 
+
+LOSS_LIMIT = Limit(
+    "records_lost", "the acknowledged records that are lost, whatever the cause", "records", (Need.RECORDS,)
+)
+"""The only limit with a default."""
+DEFAULT_LOSS_LIMIT = "default_loss_limit"
+"""The key of `[campaign]` that applies this default. `defaults` of run.json says whether it applies to the run."""
 
 LIMITS = (
     Limit(
@@ -46,7 +56,7 @@ LIMITS = (
         needs_elections=True,
     ),
     Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s", (Need.TOPIC,)),
-    Limit("records_lost", "the acknowledged records that are lost, whatever the cause", "records", (Need.RECORDS,)),
+    LOSS_LIMIT,
     Limit(
         "offsets_rewritten",
         "the records that a consumer read and that are then replaced or removed",

@@ -28,7 +28,7 @@ from kcontroller_chaos.runner.unused import NONE_CHOSEN, dropped_options
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import TIMEOUT_KEY, planning_campaign, variant_spec, with_schedule_of
 from kcontroller_chaos.search.executor import Executor, or_default
-from kcontroller_chaos.search.spec import RunSpec, RunSummary, implied_reasons_of
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, implied_reasons_of, with_stated_limits_only
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.plugin.options import split_choice
@@ -126,6 +126,7 @@ def compare(
     from kcontroller_chaos.comparison.statistics import compare_figures
 
     spec = replace(spec, keep=keep or not spec.simulated)
+    spec = with_stated_limits_only(spec)  # the lost records are a figure to compare, and a violation excludes its pair
     if not isinstance(seeds, range | Chain):  # RunSpec rejects a seed that could not be sorted
         seeds = [seed if type(seed) is int else replace(spec, seed=seed).seed for seed in seeds]
     seeds = ascending(seeds)

@@ -43,6 +43,9 @@ class Produce(RecordWorkload):
         least=0,
         most=600,
     )
+    retry_same_leader: bool = parameter(
+        True, "with `request_timeout_s`: send once more to a leader that responds with a timeout, as Java does"
+    )
 
     @classmethod
     def implied_keys(cls, given: Mapping[str, Any]) -> Mapping[str, Any]:
@@ -75,7 +78,8 @@ class Produce(RecordWorkload):
 
     async def run(self, on: Process) -> None:
         with self._client(on, whole_timeout=bool(self.request_timeout_s)) as (client, partition):
-            producer = Producer(client, acks=self._acks, idempotent=self.idempotent)
+            retries = self.retry_same_leader and client.whole_timeout
+            producer = Producer(client, acks=self._acks, idempotent=self.idempotent, retry_same_leader=retries)
             numbers = count()
             needs_key = False
             while await on.tick(self.rate):

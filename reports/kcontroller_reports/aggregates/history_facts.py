@@ -6,6 +6,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.catalogue.limits import LOSS_LIMIT
 from kcontroller_reports.aggregates.failures import CAUSE_KEY, LIMIT_NAMES_SQL
 from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.sites import message_sql, own_line_sql, site_sql, trace_sql
@@ -23,6 +24,8 @@ _FAULTS_WORKED = " AND ".join(
 )
 _UNEXPECTED_LIMITS = f"""coalesce(zip_with(result.invariants.name, result.invariants.known,
     (name, known) -> if(name IN ({LIMIT_NAMES_SQL}) AND coalesce(known, '') = '', name, '')), array())"""
+_LOSS_LIMIT_HELD = f"if(result.records.lost = 0, array('{LOSS_LIMIT.name}'), array())"
+"""A run that meets the default of this limit has no entry for it."""
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
@@ -122,7 +125,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"if({verdict} = 'violated', {_of_witnesses(trace_sql('w'))}, array()) AS traces",
         f"if({verdict} = 'violated', {_of_witnesses(message_sql('w'))}, array()) AS messages",
         f"if({verdict} = 'violated', array_intersect({_invariants('violated')}, {_UNEXPECTED_LIMITS}), array()) AS limits",
-        f"{_invariants('held')} AS held",
+        f"array_union({_invariants('held')}, {_LOSS_LIMIT_HELD}) AS held",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",
         f"coalesce(NOT {UNFINISHED} AND result.unexpected != 'held', false) AS failed",

@@ -8,6 +8,7 @@ from typing import Literal
 from pyspark.sql import DataFrame
 
 from kcontroller_chaos.campaign.specs import Thresholds
+from kcontroller_chaos.catalogue.limits import LOSS_LIMIT
 from kcontroller_chaos.evaluation.measuring import MAX_VALUE
 from kcontroller_chaos.znode_invariants import KINDS
 from kcontroller_reports.aggregates.figures import aggregate
@@ -52,6 +53,7 @@ _IS_RAISED = " OR ".join(
     f"name = '{name}' AND bound > {default}" for name, default in asdict(Thresholds()).items() if default is not None
 )
 _IS_SET = f"bound <= {MAX_VALUE} AND (startswith(name, 'max_') OR {_IS_RAISED})"
+_BY_DEFAULT = f"name = '{LOSS_LIMIT.name}' AND bound IS NULL"
 _SELECTORS = "filter(result.plugin_calls, plugin -> plugin.reason IS NOT NULL)"
 # What a run achieved of a minimum. It records the number of exercised `[[invariants]]` only if they were too few.
 _COUNT = f"""CASE name
@@ -71,6 +73,7 @@ _APPLIES = f"""CASE name
 _STATE = """CASE WHEN damage IS NOT NULL OR unfinished THEN 'unknown'
     WHEN NOT applies OR entry.verdict = 'never exercised' THEN 'never_exercised'
     WHEN achieved >= bound OR entry.verdict = 'held' THEN 'met'
+    WHEN by_default AND result.records.lost = 0 THEN 'met'
     WHEN achieved < bound THEN 'missed'
     WHEN name = 'invariants_exercised' AND result.parts.invariants.verdict = 'held' THEN 'met'
     WHEN entry.verdict = 'violated' AND verdict = 'violated' THEN if(entry.known != '', 'known', 'missed')
@@ -81,20 +84,26 @@ _VALUE = """coalesce(achieved, double(get_json_object(entry.witness, '$.value'))
 
 
 def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
-    """Returns one entry per setup, campaign, limit and bound, from the rows of `with_run_columns`, in one query."""
+    """Returns one entry per setup, campaign, limit and bound, from the rows of `with_run_columns`, in one query.
+
+    The default of `max_records_lost` has an entry only if a run violated it.
+    """
     per_run = (
         runs.selectExpr("*", "explode(info.thresholds) AS (name, bound)")
-        .where(_IS_SET)
+        .selectExpr("*", f"{_BY_DEFAULT} AS by_default")
+        .where(f"by_default OR ({_IS_SET})")
         .selectExpr("*", f"{_COUNT} AS achieved", f"{_APPLIES} AS applies")
         .selectExpr("*", "get(filter(result.invariants, i -> i.name = name), 0) AS entry")
-        .selectExpr("setup", "campaign", "name AS limit", "bound", f"{_STATE} AS state", f"{_VALUE} AS value")
+        .selectExpr("*", f"{_STATE} AS state", f"{_VALUE} AS value")
+        .selectExpr("setup", "campaign", "name AS limit", "coalesce(bound, 0) AS bound", "by_default", "state", "value")
     )
     measured = f"if(state IN ('met', 'missed', 'known') AND abs(value) <= {MAX_VALUE}, value, NULL)"
     rows = aggregate(
-        per_run.groupBy("setup", "campaign", "limit", "bound"),
+        per_run.groupBy("setup", "campaign", "limit", "bound", "by_default"),
         runs="count(*)",
         **{state: f"count_if(state = '{state}')" for state in ("met", "missed", "known", "unknown", "never_exercised")},
         worst=f"if(startswith(limit, 'max_'), max({measured}), min({measured}))",
         total=f"sum(if(state = 'met', NULL, {measured}))",
     )
+    rows = rows.where("NOT by_default OR missed + known > 0").drop("by_default")
     return tuple(LimitResult(**row.asDict()) for row in sorted(rows.collect(), key=lambda row: row[:4]))

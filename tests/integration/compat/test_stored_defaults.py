@@ -18,10 +18,12 @@ pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 LATER = {
     "allow_overlap": False,
+    "default_loss_limit": True,
     "layout_configs": True,
     "plugin_defaults": "2.0",
     "probe": True,
     "request_timeout_s": 3,
+    "retry_same_leader": True,
     "session_timeout_ms": 2000,
     "spread_s": 1,
     "strict_policies": True,

@@ -15,7 +15,6 @@ pytestmark = pytest.mark.slow
 GATE = """
 campaign = {{ name = "{name}", duration_s = 5 }}
 cluster = {{ session_timeout_ms = 1000, selectors.all = {{ name = "demote", brokers = [0] }} }}
-thresholds = {{ max_records_lost = 0 }}
 topics = [{{ name = "orders", replicas = [[1, 0, 2]] }}]
 workload = [{{ kind = "produce", acks = {acks}, rate = 4, ready_s = 30 }}]
 faults = [{{ kind = "partition", mode = "all", target = "leader-of:orders-0", at_s = 0, duration_s = 3 }}]

@@ -15,7 +15,7 @@ from kcontroller_chaos.analysis.clients.timeouts import request_timeouts_s, sess
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span
-from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
+from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, RECORD_SLACK_US, RESUMPTION_US, SLOW_ACK_US
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminInvoke
 
@@ -31,6 +31,8 @@ class LongestOutage(TypedDict):
     partition: str | None
     from_us: int | None
     unfinished: bool
+    until_healed: NotRequired[bool]
+    """Present if the outage ended with the healing of this fault, so that a longer fault may cause a longer one."""
 
 
 class OutageSummary(TypedDict):
@@ -108,6 +110,8 @@ class PartitionOutages:
         for name, periods in by_name.items():
             longest = _longest(during[name])
             entry = _entry(periods[0], longest)
+            if longest is not None and any(self._ended_with_healing(longest, period) for period in periods):
+                entry["until_healed"] = True
             if self._may_have_missed(periods, longest) or not any(map(self._had_topic, periods)):
                 entry = _entry(periods[0], None)
                 entry["outage_us"] = None
@@ -121,6 +125,14 @@ class PartitionOutages:
             request_timeouts_s=request_timeouts_s(self._history, self._workloads),
             session_timeout_s=session_timeout_s(self._history),
         )
+
+    def _ended_with_healing(self, outage: Outage, fault: FaultPeriod) -> bool:
+        if outage.unfinished or not -RECORD_SLACK_US <= outage.to_us - fault.end_us <= RESUMPTION_US:
+            return False
+        # A broker that restarts early is ready only once its old session expires. That expiry then ends the outage.
+        brokers = facts_of(self._history).brokers
+        expiries_us = [tenure.end_us for node in fault.nodes for tenure in brokers.get(node, ())]
+        return not any(0 <= outage.to_us - expiry_us <= SLOW_ACK_US for expiry_us in expiries_us)
 
     def _measured_period(self, sends: Mapping[str, Sequence[Send]]) -> Span:
         """Returns the time from the first send or fault to the last send, healing or admin action."""

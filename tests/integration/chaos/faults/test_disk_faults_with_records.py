@@ -18,6 +18,9 @@ CAMPAIGN = """
 name = "disks"
 duration_s = 5
 
+[thresholds]
+max_records_lost = inf
+
 [cluster]
 nodes = 3
 log_dirs = {log_dirs}
@@ -118,6 +121,9 @@ DELAYED_REQUEST = """
 [campaign]
 name = "delayed"
 duration_s = 14
+
+[thresholds]
+max_records_lost = inf
 
 [cluster]
 session_timeout_ms = 1000

@@ -65,7 +65,7 @@ def test_a_forbidden_election_is_found_without_clients(more: str) -> None:
 
 @pytest.mark.parametrize("more", [ENABLE.format(at_s=5.5), REQUEST], ids=["config", "request"])
 def test_an_allowed_election_holds(more: str) -> None:
-    run = simulate(more + '[[workload]]\nkind = "produce"\n', None)
+    run = simulate(more + '[[workload]]\nkind = "produce"\n[thresholds]\nmax_records_lost = inf\n', None)
     assert (run.verdict, list(run.details["records"]["lost_by_cause"])) == ("held", ["unclean-election"])
 
 

@@ -32,6 +32,7 @@ NOT_DRAWN = {
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),
     },
     "sim has no fault on ZooKeeper's servers": {"target zookeeper", "target server-of"},
+    "every campaign states `max_records_lost`": {"campaign.default_loss_limit"},
     "the nodes would have bugs": {"cluster.kafka_compat"},
     "it concerns a user's plugin": {
         "cluster.strict_policies",

@@ -22,6 +22,9 @@ UNSAFE = """
 name = "unsafe"
 duration_s = 14
 
+[thresholds]
+max_records_lost = inf
+
 [cluster]
 nodes = 3
 session_timeout_ms = 2000
