@@ -96,7 +96,7 @@ def test_only_the_outage_limit_notices_a_paused_leader():
     assert outage_limit(summary)["witness"]["partition"] == "orders-0"
     assert outage_limit(summary)["witness"]["faults"] == ["fault-0"]
     (note,) = summary.notes
-    assert "the default request timeout" in note
+    assert note.startswith("outages are measured with")
 
 
 @pytest.mark.parametrize(("rate", "verdict"), [(5, "held"), (0.3, "unknown")])
