@@ -13,14 +13,14 @@ import signal
 import sys
 import threading
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager, nullcontext, redirect_stderr
+from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout
 from types import ModuleType
 
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import server_options
 from pytest_kcontroller.cli.output.failures import exit_status_of, print_error, print_note
 from pytest_kcontroller.cli.output.json_output import only_json, tolerant_stdout
-from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant
+from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant, without_ci_commands
 from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.variables import variable_notes
@@ -77,7 +77,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     `argv`, the arguments come from `sys.argv` and the process is expected to exit afterwards.
     """
     prepare_streams()
-    with redirect_stderr(tolerant(sys.stderr)):
+    with redirect_stdout(without_ci_commands(sys.stdout)), redirect_stderr(without_ci_commands(tolerant(sys.stderr))):
         try:
             status = _run(argv)
             sys.stdout.flush()  # at exit, Python would turn a failure into status 120

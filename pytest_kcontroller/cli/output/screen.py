@@ -29,7 +29,8 @@ class Screen:
 
     def print(self, line: str, details: Iterable[str] = ()) -> None:
         """Prints a line, and `details` indented below it."""
-        self._write("\n    ".join([line, *details]) + "\n")
+        indented = [part for detail in details for part in detail.split("\n")]
+        self._write("\n    ".join([line, *indented]) + "\n")
 
     def coloured(self, text: str, verdict: str) -> str:
         """Returns `text` in the verdict's colour on a terminal, unless NO_COLOR (no-color.org) is set."""

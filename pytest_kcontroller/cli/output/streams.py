@@ -1,4 +1,4 @@
-"""Keeps closed, broken or ASCII-only standard streams from failing a command."""
+"""Keeps closed, broken or ASCII-only standard streams from failing a command, and CI from obeying their text."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, TextIO, cast
 
+from pytest_kcontroller.model.text import escape_ci_commands
 from pytest_kcontroller.runtime.platforms import WINDOWS
 
 
@@ -61,3 +62,26 @@ class TolerantStream:
 def tolerant(stream: TextIO) -> TextIO:
     """Returns a view of `stream` whose writes never raise OSError."""
     return cast(TextIO, TolerantStream(stream))
+
+
+class _EscapingStream:
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self._line_start = ""
+        """The first two characters of the unfinished line that are not blank. A prefix can span two writes."""
+
+    def write(self, text: str) -> int:
+        context = self._line_start if self._line_start in ("", ":") else "x"
+        escaped = escape_ci_commands(context + text)[len(context) :]
+        self._stream.write(escaped)
+        lines = (self._line_start + escaped).replace("\r", "\n")
+        self._line_start = lines.rpartition("\n")[2].lstrip()[:2]
+        return len(text)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
+
+
+def without_ci_commands(stream: TextIO) -> TextIO:
+    """Returns a view of `stream` on which no text is a command for a CI service, whoever prints it."""
+    return cast(TextIO, _EscapingStream(stream))
