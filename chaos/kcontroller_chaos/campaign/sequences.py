@@ -47,3 +47,19 @@ class Chain(LazySequence[T]):
 
     def __hash__(self) -> int:
         return hash(self.parts)
+
+
+def in_turns(parts: Sequence[Sequence[T]]) -> Sequence[T]:
+    """Returns the first item of each part, then the second of each that has one, and so on."""
+    stages = []
+    start = 0
+    for end in sorted({len(part) for part in parts}):
+        stages.append(_interleaved([part[start:end] for part in parts if len(part) >= end]))
+        start = end
+    return Chain(stages)
+
+
+def _interleaved(parts: Sequence[Sequence[T]]) -> Sequence[T]:
+    """The parts have the same length."""
+    count = len(parts)
+    return LazySequence(range(count * len(parts[0])), lambda index: parts[index % count][index // count])

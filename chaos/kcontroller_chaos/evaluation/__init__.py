@@ -5,6 +5,7 @@ The verdict:
     parts            deciding each of the verdict's five parts
     outcome          combining verdicts, and their exit codes
     coverage         whether enough of the run's plan happened
+    usage            whether any of several runs used the plugins, invariants and limits that the user named
     limits           checking figures against `[thresholds]`
     outage_limit     checking the longest outage, and notes on unmeasured outages
     known_failures   matching violations against `[[expected]]`

@@ -2,6 +2,8 @@
 
 The run:
     run                the entry point: runs one seed into a run directory, and evaluates it
+    choices            applying a run's selectors and strategy to those of its campaign
+    named              the plugins, invariants and limits that the user named
     engine             running the schedule, and recording the history
     initial_topics     creating the campaign's topics
     rest               waiting for periodic work at the end, and recording whether the cluster recovered

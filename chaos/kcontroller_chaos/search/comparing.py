@@ -24,7 +24,7 @@ from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_cal
 from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.runner.run import setting_notes
-from kcontroller_chaos.runner.unused import NONE_CHOSEN, dropped_options
+from kcontroller_chaos.runner.unused import NONE_CHOSEN
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import TIMEOUT_KEY, planning_campaign, variant_spec, with_schedule_of
 from kcontroller_chaos.search.executor import Executor, or_default
@@ -289,10 +289,6 @@ def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
     for key, choice in shared.items():
         if key in a.settings and key in b.settings:
             yield f"Both variants set `{key}`, so the shared choice {split_choice(choice)[0]} has no effect."
-            continue
-        for variant in (a, b):
-            notes = dropped_options(key, choice, variant.settings.get(key, choice), "the shared choice")
-            yield from (f"{variant.name}: {note}" for note in notes)
 
 
 def _needs_plugin(note: str) -> bool:

@@ -52,15 +52,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "kcontroller compare builtin:smoke --b config.controlled.shutdown.enable=false --seeds 1..20 --out compared",
         ],
         statuses="0 compared, whichever variant is better; 1 a run violated an invariant, 2 invalid file or option,\n"
-        "4 a run could not be evaluated or no pair tested anything, 6 environment error, 130 Ctrl-C",
+        "4 a run could not be evaluated or too little was tested, 6 environment error, 130 Ctrl-C",
     )
 
 
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.seeds import parse_seeds
     from kcontroller_chaos.comparison import storage
+    from kcontroller_chaos.evaluation.usage import Usage
     from kcontroller_chaos.search import RunSpec, compare, describe
     from kcontroller_chaos.search.compared_variants import RELEASE_KEY
+    from pytest_kcontroller.cli.campaigns.usage import judge_usage
 
     a, b = _settings(args.a, "--a"), _settings(args.b, "--b")
     if not a and not b:
@@ -91,10 +93,12 @@ def run(args: argparse.Namespace) -> int:
     finished = 0
     document: dict[str, Any] = {"comparison": None}
     violation: RunSummary | None = None
+    usage = Usage()
 
     def count(run: RunSummary) -> None:
         nonlocal finished, violation
         finished += 1
+        usage.add(run.uses)
         if violation is None and run.exit_code == ExitCode.VIOLATED:
             violation = run
 
@@ -111,9 +115,10 @@ def run(args: argparse.Namespace) -> int:
             return ExitCode.VIOLATED
         document["comparison"] = storage.to_document(comparison)
         _print(comparison, screen)
+        status = comparison.exit_code or judge_usage(usage, "compare", screen)
         if args.out:
             _save(comparison, args.out, screen)
-        return comparison.exit_code
+        return status
 
     return run_documented("compare", args.json, work, lambda: document)
 

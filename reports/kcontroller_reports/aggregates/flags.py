@@ -32,7 +32,20 @@ def passed_flags(invocation: str | None) -> Flags | None:
     run = json.loads(invocation or "{}")
     if not run.keys() >= {"batch", "campaigns", "shards"}:
         return None
-    return next((flags for flags in _possible_flags(run) if run["batch"] in _batch_ids(run, flags)), None)
+    for flags in _possible_flags(run):
+        for spelling in dict.fromkeys((flags, _without_options(flags))):
+            if run["batch"] in _batch_ids(run, spelling):
+                return flags
+    return None
+
+
+def _without_options(flags: Flags) -> Flags:
+    """A flag that has only a name gets its options from the campaign file."""
+    named = []
+    for key, choice in flags:
+        table = json_or_none(choice)
+        named.append((key, str(table.get("name")) if isinstance(table, dict) else choice))
+    return tuple(named)
 
 
 def _possible_flags(run: Mapping[str, Any]) -> Iterator[Flags]:

@@ -359,10 +359,11 @@ def test_passing_verdicts_leave_no_directory(pytester: pytest.Pytester) -> None:
         known=VIOLATES + EXPECTED.format("exists-after-healing(/missing)"),
     )
     result = run_in(pytester, *arguments, "-rPx")
-    result.assert_outcomes(passed=3, xfailed=1, warnings=1)
+    result.assert_outcomes(passed=3, xfailed=1, warnings=0)
+    assert result.ret == pytest.ExitCode.TESTS_FAILED
     for line in (
         "*expected failure did not occur: epochs-grow: ISSUE-1*",
-        "*NeverExercisedWarning: idle.toml::seed-1: never exercised: *one-owner(/x) (*",
+        "*the session fails, because no run of *idle.toml exercised the invariant one-owner(/x) (*",
         "XFAIL known.toml::seed-1 - exists-after-healing(/missing): ISSUE-1*",
     ):
         result.stdout.fnmatch_lines([line])

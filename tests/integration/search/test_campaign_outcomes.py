@@ -69,7 +69,7 @@ def test_unexpected_verdicts_fail_and_only_failures_keep_their_runs(pytester):
             "output of the run:",
             "to reproduce: *kcontroller replay *violated-seed-1/x/*",
             "saw 1 fault",
-            "*NeverExercisedWarning: held.toml::seed-1: *one-owner(/idle)*",
+            "*NeverExercisedWarning: test_marked.py::*one-owner(/idle)*",
             "*expected failure did not occur: epochs-grow: ISSUE-1*",
             "XFAIL known.toml::seed-1 - exists-after-healing(/missing): ISSUE-1*",
         ]

@@ -43,12 +43,21 @@ SHRUNK = "# c seed 1, minimised by `kcontroller shrink`.\n"
 
 
 def assert_border(noted, effective, place):
+    if place.endswith(("workload.topic", "workload.partition")):
+        with pytest.raises(UsageError, match=rf"c.toml:\d+: `{re.escape(place)}`"):
+            load(noted)
+        assert parse_campaign((SHRUNK + HEAD + noted).encode(), Path("c.toml"), CATALOGUE).notes
+    else:
+        assert_noted(noted, place)
+    assert load(effective).notes == ()
+    assert load(noted, stored=True).notes == ()
+
+
+def assert_noted(noted, place):
     notes = load(noted).notes
     assert notes
     for note in notes:
         assert re.match(rf"c.toml:\d+: `{re.escape(place)}`", note)
-    assert load(effective).notes == ()
-    assert load(noted, stored=True).notes == ()
 
 
 def assert_needs_client(rejected, accepted, place):
@@ -249,13 +258,13 @@ def test_a_shrunk_campaign_names_its_exemption_only_where_it_applied():
 
 
 def test_each_entry_has_one_note_although_the_options_inherit_it():
-    text = action("delete_topic") + option("a", KILL) + option("b", action("delete_topic"))
+    text = action("delete_topic") + action("create_topic", 2) + option("a", KILL) + option("b", action("delete_topic"))
     places = [note.split("`")[1] for note in load(text).for_seed(1).notes]
-    assert places == ["workload.topic", "vary.b.on.workload.topic"]
+    assert places == ["workload.at_s", "vary.b.on.workload.at_s"]
 
 
 def test_notes_beyond_twenty_are_counted():
-    notes = load(action("delete_topic") * 22).notes
+    notes = load(action("delete_topic") * 22 + action("create_topic", 2)).notes
     assert notes[20:] == ("c.toml: 2 more entries can never take effect",)
 
 
@@ -275,13 +284,13 @@ def kcontroller_faults():
 """
 
 
-@pytest.mark.parametrize(("kind", "notes"), [("tool", 0), ("kill", 2)])
-def test_a_fault_of_a_plugin_may_create_any_topic(kind, notes, tmp_path, monkeypatch):
+def test_a_fault_of_a_plugin_may_create_any_topic(tmp_path, monkeypatch):
     (tmp_path / "topic_tool.py").write_text(PLUGIN)
     monkeypatch.syspath_prepend(tmp_path)
-    text = HEAD + KILL.replace("kill", kind) + action("delete_topic") + "[thresholds]\nmax_leaderless_partition_s = 1\n"
-    campaign = RunSpec(campaign=text, plugins=("topic_tool",)).load_campaign()
-    assert len(campaign.notes) == notes
+    text = HEAD + KILL + action("delete_topic") + "[thresholds]\nmax_leaderless_partition_s = 1\n"
+    assert RunSpec(campaign=text.replace("kill", "tool"), plugins=("topic_tool",)).load_campaign().notes == ()
+    with pytest.raises(UsageError, match="creates no topic 't'"):
+        RunSpec(campaign=text, plugins=("topic_tool",)).load_campaign()
 
 
 BASELINE = HEAD + "[thresholds]\nmax_recovery_ms = 1\nfaults_applied = 0\noperations_ok = 0\n"
@@ -308,7 +317,7 @@ def test_a_compared_variant_keeps_the_exemption_and_the_lines_of_the_file():
 def test_a_hunt_without_failures_prints_the_notes(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     Path("c.toml").write_text(BASELINE)
-    assert cli.main(["hunt", "c.toml", "--max-runs=1", "--jobs=1", "--json"]) == 0
+    assert cli.main(["hunt", "c.toml", "--max-runs=1", "--jobs=1", "--json"]) == 4
     output = capsys.readouterr()
     (note,) = json.loads(output.out)["notes"]
     assert note.startswith("c.toml:5: `thresholds.max_recovery_ms`: this limit needs a fault")
@@ -318,7 +327,7 @@ def test_a_hunt_without_failures_prints_the_notes(tmp_path, monkeypatch, capsys)
 def test_an_action_that_needs_its_topic_is_rejected_without_it():
     required = {"reassign": "replicas = [0]", "set_config": 'setting = "retention.ms"\nvalue = "5"'}
     kinds = [kind for kind, declared in ACTIONS.items() if declared.needs_topic]
-    text = HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds)
+    text = SHRUNK + HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds)
     (summary,) = InProcessExecutor().run([RunSpec(campaign=text, backend="sim", keep=False)])
     assert [one["status"] for one in summary.details["operations"]] == ["fail"] * len(kinds)
 
@@ -330,7 +339,7 @@ KEYS = {
     "plugin_defaults",
     "generator": "faults every_s lasting_s max_concurrent heal_before_end_s targets admin swarm crash_points "
     "follow_ups episodes quiet_s",
-    "thresholds": "faults_applied operations_ok invariants_exercised choices_differed "
+    "thresholds": "faults_applied operations_ok invariants_exercised choices_differed may_be_unused "
     + " ".join(f"max_{n}" for n in LIMIT_BORDERS),
     "expected": "invariant faults reason until",
 }

@@ -12,7 +12,6 @@ from kcontroller_chaos.injection import Injection
 from kcontroller_chaos.runner.admission import reports_disconnected
 from kcontroller_chaos.runner.targets import resolve, target_session
 from kcontroller_chaos.runner.triggers import wait_for
-from kcontroller_chaos.runner.unused import dropped_options
 from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.model.cluster import TopicPartition
 
@@ -248,13 +247,3 @@ def test_cut_is_observed_only_when_every_responsive_link_is_silent(monkeypatch):
     on = SimpleNamespace(clock=SimpleNamespace(sleep_us=lambda _: asyncio.sleep(0)))
     assert asyncio.run(_links.wait_links_silent(on, pairs, ["control"])) == 2
     assert trips == []
-
-
-# --- overridden options ---
-
-
-def test_note_names_only_the_dropped_options_and_keeps_the_new_values():
-    former = {"name": "same-rack", "a": 1, "b": [1, 2]}
-    (note,) = dropped_options("assignment", former, {"name": "same-rack", "a": 5}, "c.toml")
-    assert note.endswith("options of c.toml: b; to keep them, write 'same-rack:a=5,b=[1,2]'")
-    assert list(dropped_options("assignment", former, "same-rack-2", "c.toml")) == []

@@ -49,7 +49,6 @@ CHOSEN = 'selectors.offline = { name = "avoid", brokers = [0] }'
 RUN = "campaign run --backend sim"
 COMPARE = "compare --seeds 1 --jobs 1"
 UNCHOSEN = "provides the selector avoid, the selector other, which nothing chooses; pass --selector all=avoid"
-DROPPED = "to keep them, write 'avoid:brokers=[0]'"
 
 
 @pytest.fixture
@@ -73,22 +72,21 @@ def output(tmp_path, monkeypatch, capsys):
     [
         (f"{RUN} --toxiproxy embedded --node-base x", "", [UNCHOSEN, "--toxiproxy has no", "--node-base has no"]),
         (
-            f"{RUN} --seeds 1,2 --selector offline=avoid --selector preferred=other --selector reassigned=other",
+            f"{RUN} --seeds 1,2",
             f'{CHOSEN}\nkafka_release = "3.9.1"',
-            [DROPPED, "`kafka_release` has no effect on backend sim"],
+            ["`kafka_release` has no effect on backend sim"],
         ),
         ("replay --backend sim", "", [UNCHOSEN]),
         ("campaign plan", "", [UNCHOSEN]),
-        ("campaign plan --selector offline=avoid --selector preferred=other", CHOSEN, [DROPPED]),
         (
-            "hunt --max-runs 1 --no-shrink --shrink-seconds 30 --selector offline=avoid --selector preferred=other",
+            "hunt --max-runs 1 --no-shrink --shrink-seconds 30",
             CHOSEN,
-            [DROPPED, "--shrink-seconds has no effect"],
+            ["--shrink-seconds has no effect"],
         ),
         (
-            f"{COMPARE} --selector preferred=other --b selectors.offline=avoid",
+            f"{COMPARE} --b selectors.offline=avoid",
             CHOSEN,
-            [DROPPED, "In B, avoid for offline elections never differed"],
+            ["In B, avoid for offline elections never differed"],
         ),
         (
             f"{COMPARE} --selector offline=avoid --a selectors.offline=offline --b selectors.offline=offline",

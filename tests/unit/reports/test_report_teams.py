@@ -258,6 +258,7 @@ def test_a_stored_fix_counts_only_on_the_branch_of_the_report(branch, is_open):
     [
         ({}, ()),
         ({"selectors": {"offline": json.loads(TABLE)}}, (("offline", TABLE),)),
+        ({"selectors": {"offline": json.loads(TABLE)["name"]}}, (("offline", TABLE),)),
         ({"selectors": {"all": "mine"}}, (("all", "mine"),)),
         ({"assignment": "striped", "zookeeper_image": "zookeeper:3.8"}, (("assignment", "striped"),)),
         ({"assignment": "unrecorded"}, None),

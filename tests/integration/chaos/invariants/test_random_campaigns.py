@@ -40,6 +40,7 @@ NOT_DRAWN = {
         "cluster.plugin_defaults",
         "thresholds.choices_differed",
     },
+    "it changes no run": {"thresholds.may_be_unused"},
     "it needs Kafka's brokers": {"cluster.controllers"},
     "random times reach the same moments": {
         "workload.when",

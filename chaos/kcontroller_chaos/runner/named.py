@@ -1,0 +1,60 @@
+"""Lists the plugins, invariants and limits that the user named for a run. `evaluation.usage` checks their use."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from kcontroller_chaos.campaign.builtin import PREFIX
+from kcontroller_chaos.campaign.file import Campaign, is_shrunk
+from kcontroller_chaos.catalogue.invariants import from_entries, to_entries
+from kcontroller_chaos.evaluation.usage import Kind, Named, NamedEntry
+from kcontroller_chaos.runner.choices import chosen_selectors, chosen_strategy
+from pytest_kcontroller.model.history import PluginChosen
+from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
+from pytest_kcontroller.plugin.options import Choice, split_choice
+
+_Entry = tuple[Kind, Sequence[str]]
+
+
+def named_in(campaign: Campaign, selectors: Mapping[str, Choice], assignment: Choice | None) -> Named | None:
+    """Takes the choices that override the file's. Returns None if the user named nothing.
+
+    The content of a built-in or shrunk campaign does not count, because the user did not write it.
+    """
+    is_own_file = not campaign.file.startswith(PREFIX) and not is_shrunk(campaign.text)
+    found: list[_Entry] = []
+    for variant in (campaign, *campaign.alternatives) if is_own_file else (campaign,):
+        found += _plugins(variant, selectors, assignment, is_own_file=is_own_file)
+    if is_own_file:
+        found += _checks(campaign)
+
+    entries = []
+    for kind, names in dict.fromkeys(found):
+        is_accepted = any(name in campaign.may_be_unused for name in names)
+        entries.append(NamedEntry(kind=kind, names=list(names), may_be_unused=is_accepted))
+    return Named(seeds=len(campaign.seeds), entries=entries) if entries else None
+
+
+def _plugins(
+    campaign: Campaign, selectors: Mapping[str, Choice], assignment: Choice | None, *, is_own_file: bool
+) -> Iterator[_Entry]:
+    """Leaves out a choice that is overridden, and the built-in defaults, whose calls no run counts."""
+    stated = [*selectors.values(), assignment]
+    if is_own_file:
+        stated += [*campaign.cluster.selectors.values(), campaign.cluster.assignment]
+    names = {split_choice(choice)[0] for choice in stated if choice}
+    if not names:
+        return
+    strategy = chosen_strategy(campaign, assignment) or DEFAULT_STRATEGY
+    for event in campaign.catalogue.plugins.chosen(chosen_selectors(campaign, selectors), strategy):
+        if isinstance(event, PluginChosen) and event.plugin in names:
+            yield "assignment" if event.reason is None else "selector", (event.plugin,)
+
+
+def _checks(campaign: Campaign) -> Iterator[_Entry]:
+    for table in to_entries(campaign.own_invariants):
+        yield "invariant", tuple(invariant.name for invariant in from_entries([table]))
+    stated = campaign.variations.base.get("thresholds", {})
+    for limit in campaign.limits:
+        if limit.name in stated:
+            yield "limit", (limit.name,)
