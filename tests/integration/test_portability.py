@@ -212,11 +212,11 @@ def test_on_macos_commands_report_the_platform_first(run, tmp_path, monkeypatch)
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("new_mac")
-def test_on_macos_fixtures_report_the_platform_first_and_a_missing_engine_skips(run, tmp_path, monkeypatch):
+def test_on_macos_fixtures_report_the_platform_first_and_a_missing_engine_is_an_error(run, tmp_path, monkeypatch):
     monkeypatch.setenv("KCONTROLLER_JAVA", str(tmp_path / "bin/java"))
     (tmp_path / "test_it.py").write_text(LINUX_TESTS)
     output = run(*PYTEST, "--junitxml=out.xml", status=1)
-    assert "2 failed, 1 skipped, 1 error" in output
+    assert "2 failed, 2 errors" in output
     assert "Java" not in output
     cases = (tmp_path / "out.xml").read_text().split("<testcase ")[1:]
     assert ["needs Linux, and this is macOS" in case for case in cases] == [True] * 4
