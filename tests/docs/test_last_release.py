@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 
 RELEASE = "a37f35be"  # 1.3.0
 UPGRADED: dict[str, str] = {
-    # "docs/1-manual/4-fixtures.md:14": "a phrase of its upgrade step",
+    "docs/examples/upstream/test_unclean_election.py:1": "If the test loses records on purpose",
 }
 """The examples that no longer work, each with a phrase from CHANGELOG.md or changes/*.breaking.md."""
 
