@@ -103,14 +103,23 @@ class Admission:
         return self.clock.now_us() < until_us or (free_us is not None and free_us <= scaled(CONFLICT_TIMEOUT_S) * 1e6)
 
     def _awaits_successor(self, action: Action, nodes: Sequence[int]) -> bool:
-        """Whether the target is a role that a killed broker keeps until its session expires. Only a gate waits for that."""
+        """Whether the target is a role that a silent broker keeps until its session expires. Only a gate waits for that."""
         timetable = self.schedule.timetable
         if timetable is None or not timetable.gate or not is_role(str(action.target)) or not nodes:
             return False
-        if nodes[0] in self.cluster.all_running or not self._down_by_plan(action, nodes):
+        if not self._down_by_plan(action, nodes) or not self._will_expire(nodes[0]):
             return False
         expiry_us = round(scaled(EXPIRY_TIMEOUTS * self.cluster.session_timeout_ms / 1000) * 1e6)
         return self.clock.now_us() < self._successor_due_us.setdefault(action.id, self.clock.now_us() + expiry_us)
+
+    def _will_expire(self, node: int) -> bool:
+        """Whether a node that is down loses its session. Waiting would turn a shorter pause into a failover."""
+        if node not in self.cluster.all_running:
+            return True
+        holders = self.claims.holders([(PROCESS, node)])
+        durations_us = [action.duration_us for action in self.schedule.actions if action.id in holders]
+        session_us = self.cluster.session_timeout_ms * 1000
+        return any(duration_us is None or duration_us > session_us for duration_us in durations_us)
 
     def _awaits_session(self, action: Action, on: Injection) -> bool:
         """Whether a node without a session gets time to open one: it does, unless the fault is meant to overlap another."""

@@ -176,6 +176,24 @@ def test_a_gate_waits_for_the_successor_of_a_killed_leader():
     assert ran["first"][1] - ran["second"][0] == pytest.approx(3, abs=JITTER_S)
 
 
+def test_a_gate_waits_for_the_successor_of_a_paused_controller():
+    first = fault("first", "controller", kind="pause", at_s=1, duration_s=30)
+    second = fault("second", "controller", kind="restart", at_s=8)
+
+    ran = periods(spec_of(first, second, GATE))
+
+    assert ran["first"][1] - ran["second"][0] == pytest.approx(23, abs=JITTER_S)
+
+
+def test_a_gate_does_not_lengthen_a_short_pause_to_get_a_successor():
+    first = fault("first", "controller", kind="pause", at_s=1, duration_s=8)
+    second = fault("second", "controller", kind="restart", at_s=5)
+
+    (summary,) = InProcessExecutor().run([spec_of(first, second, GATE)])
+
+    assert "is already paused" in summary.details["faults"][1]["why"]
+
+
 def test_the_hold_of_a_gate_waits_for_the_work_that_an_expiry_causes():
     hold = fault("hold", "controller", kind="hold", at_s=0, duration_s=0.5)
 
