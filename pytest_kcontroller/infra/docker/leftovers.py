@@ -27,9 +27,14 @@ def leftover_containers() -> list[Leftover]:
     """Returns all containers with a session label, running or not, sorted by name. Raises what `engine` raises."""
     with engine() as client:
         # The low-level API needs one request. The high-level one inspects each container, which may be removed by then.
-        return _leftovers(
-            (item["Names"][0].lstrip("/"), item) for item in client.api.containers(all=True, filters=LABEL_FILTER)
-        )
+        found = client.api.containers(all=True, filters=LABEL_FILTER)
+        return _leftovers((_container_name(item), item) for item in found)
+
+
+def _container_name(item: Mapping[str, Any]) -> str:
+    """A dead container may have lost its name. It then goes by its short id."""
+    names = item.get("Names") or [item["Id"][:12]]
+    return str(names[0]).lstrip("/")
 
 
 def leftover_networks() -> list[Leftover]:
