@@ -153,7 +153,7 @@ def test_oversized_state_affects_only_its_partition(monkeypatch: pytest.MonkeyPa
             box.create_topic(topic, [[1, 2]])
         box.start()
         box.forget()
-        monkeypatch.setattr("pytest_kcontroller.sim.zookeeper.session.MAX_REQUEST_BYTES", 480)
+        monkeypatch.setattr("pytest_kcontroller.sim.zookeeper.session.MAX_REQUEST_BYTES", 320)
         box.remove_broker(1)
         assert [box.state(f"{topic}-0").leader for topic in ("a", long, "z")] == [2, 1, 2]
         assert ("partition", {f"{long}-0": FailureReason.TOO_BIG.value}) in failures(box)
