@@ -37,6 +37,7 @@ class Maven:
         """Writes the input files to the working directory `directory`."""
         (directory / "pom.xml").write_text(pom(artifacts), encoding="utf-8")
         command = [str(self.path), "-B", "dependency:copy-dependencies", f"-DoutputDirectory={directory / JARS}"]
+        command.append("--strict-checksums")  # by default, Maven only warns about a wrong one
         if mirror is None:
             return command, {}
         env = {"MIRROR_USER": mirror.user, "MIRROR_PASSWORD": mirror.password}
@@ -84,7 +85,7 @@ def pom(artifacts: Sequence[str]) -> str:
 
 
 def is_damaged(jar: Path | BinaryIO) -> bool:
-    """A repository need not publish checksums, and Maven only warns about a wrong one."""
+    """A repository need not publish checksums."""
     try:
         with zipfile.ZipFile(jar) as archive:
             return archive.testzip() is not None

@@ -8,9 +8,10 @@ import ssl
 from dataclasses import dataclass, field
 from functools import cached_property
 from http.client import HTTPException
+from typing import Any
 from urllib.error import HTTPError, URLError
 from urllib.parse import unquote, urlsplit
-from urllib.request import HTTPSHandler, OpenerDirector, Request, build_opener
+from urllib.request import HTTPRedirectHandler, HTTPSHandler, OpenerDirector, Request, build_opener
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.jvm.network import certificate_remedy
@@ -21,6 +22,28 @@ MIRROR_VARIABLE = "KCONTROLLER_MAVEN_MIRROR"
 CONNECT_S = 10.0
 READ_ERRORS = (OSError, HTTPException, ValueError)
 CERTIFICATE_FAILURE = "certificate verify failed"
+_DEFAULT_PORTS = {"http": 80, "https": 443}
+
+
+class _LoginRedirects(HTTPRedirectHandler):
+    """Repeats the login after a redirect within one server. No other server gets it."""
+
+    def redirect_request(self, req: Request, *args: Any, **kwargs: Any) -> Request | None:
+        redirected = super().redirect_request(req, *args, **kwargs)
+        login = req.get_header("Authorization")
+        if redirected is not None and login and is_same_server(req.full_url, redirected.full_url):
+            redirected.add_unredirected_header("Authorization", login)
+        return redirected
+
+
+def is_same_server(source: str, target: str) -> bool:
+    """Whether the scheme, host and port stay the same, or only change from HTTP to HTTPS on the default ports."""
+    before = urlsplit(source)
+    after = urlsplit(target)
+    if before.hostname != after.hostname:
+        return False
+    old, new = ((url.scheme, url.port or _DEFAULT_PORTS.get(url.scheme)) for url in (before, after))
+    return old == new or (old, new) == (("http", 80), ("https", 443))
 
 
 @dataclass(frozen=True)
@@ -49,7 +72,8 @@ class Mirror:
 
     @cached_property
     def _opener(self) -> OpenerDirector:
-        return build_opener(HTTPSHandler(context=ssl.create_default_context()))  # loads the certificates only once
+        https = HTTPSHandler(context=ssl.create_default_context())  # loads the certificates only once
+        return build_opener(https, _LoginRedirects)
 
     def read(self, path: str, timeout_s: float) -> bytes:
         """Returns a file of the repository. Raises OSError, HTTPException or ValueError."""

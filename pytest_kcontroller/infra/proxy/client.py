@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 from typing import Any
 
-from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
+from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, UsageError
 from pytest_kcontroller.infra.proxy.server_choice import without_credentials
 from pytest_kcontroller.infra.timing import scaled
 
 HTTP_TIMEOUT_S = 10.0
 """The API timeout. The real server responds only once a toxic is in effect, and hangs if it cannot apply it."""
+TOKEN_VARIABLE = "TOXIPROXY_AUTH_TOKEN"
+"""From 2.13 on, a server that starts with this variable demands its value. A server that we start inherits it."""
 
 
 class ToxiproxyApiError(EnvironmentFailure):
@@ -22,7 +25,8 @@ class ToxiproxyApiError(EnvironmentFailure):
         self.message = body
         with contextlib.suppress(ValueError, LookupError, TypeError):
             self.message = str(json.loads(body)["error"])
-        super().__init__(f"toxiproxy: {body}", where=where)
+        hint = f"set {TOKEN_VARIABLE} to the server's token, or put its login into the URL" if status == 401 else ""
+        super().__init__(f"toxiproxy: {body}", where=where, hint=hint)
 
 
 class NotToxiproxyError(EnvironmentFailure):
@@ -36,7 +40,7 @@ class ToxiproxyClient:
     """
 
     def __init__(self, url: str) -> None:
-        """Raises MissingExtraError if `requests` is not installed."""
+        """Raises MissingExtraError if `requests` is not installed, and UsageError for a malformed token."""
         try:
             import requests
             import urllib3
@@ -48,6 +52,10 @@ class ToxiproxyClient:
         """The URL without credentials, for messages and logs."""
         login = requests.utils.get_auth_from_url(self.url)
         headers = urllib3.make_headers(basic_auth=":".join(login) if any(login) else None)
+        if not any(login) and (token := os.environ.get(TOKEN_VARIABLE, "").strip()):
+            if not (token.isascii() and token.isprintable()):
+                raise UsageError("the token is not printable ASCII", where=f"${TOKEN_VARIABLE}", hint="correct it")
+            headers["authorization"] = f"Bearer {token}"
         self._http = urllib3.PoolManager(
             headers={**headers, "Content-Type": "application/json"},
             retries=urllib3.Retry(connect=False, read=False, other=0, respect_retry_after_header=False),
