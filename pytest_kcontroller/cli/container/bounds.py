@@ -12,19 +12,19 @@ from packaging.version import InvalidVersion, Version
 from pytest_kcontroller.cli.container.layer import PIN
 from pytest_kcontroller.cli.container.requirements import name_in_index, of_extras
 from pytest_kcontroller.cli.output.failures import print_note
+from pytest_kcontroller.errors import UsageError
 
 
-def keep_own_bounds(own: Sequence[str], *layers: Sequence[str]) -> list[list[str]]:
-    """Returns the layers without the constraints that conflict with the `own` requirements. Notes each conflict.
+def check_own_bounds(own: Sequence[str], *layers: Sequence[str]) -> None:
+    """Raises UsageError for a constraint that conflicts with the `own` requirements, and so cannot apply.
 
-    A requirement stays. So does a constraint on a package that the project lists and that only an extra needs, because
+    A requirement gets a note. So does a constraint on a package that the project lists and that only an extra needs, because
     the project's tests may need that version and never use the extra.
     """
     bounds = {name_in_index(line): line for line in own}
     lines = [line for layer in layers for line in layer]
     requested = {name_in_index(line) for line in lines if not line.startswith(PIN)}
     essential = set(map(name_in_index, of_extras("")))
-    ignored = set()
     notes = []
     for line in lines:
         text = re.split(r"\s+--", line.removeprefix(PIN))[0]  # without options, such as --hash
@@ -34,13 +34,10 @@ def keep_own_bounds(own: Sequence[str], *layers: Sequence[str]) -> list[list[str
         needs = f"pytest-kcontroller needs `{bounds[name]}`"
         hint = "allow such a version" if name in essential else "allow such a version, or choose fewer --extras"
         if line.startswith(PIN) and (name in essential or name not in requested):
-            ignored.add(line)
-            notes.append(f"ignoring the constraint `{text}`, because {needs}\n  -> {hint}")
-        else:
-            notes.append(f"keeping your requirement `{text}`, although {needs}\n  -> {hint}")
+            raise UsageError(f"the runner cannot apply the constraint `{text}`, because {needs}", hint=hint)
+        notes.append(f"keeping your requirement `{text}`, although {needs}\n  -> {hint}")
     for note in dict.fromkeys(notes):
         print_note(note)
-    return [[line for line in layer if line not in ignored] for layer in layers]
 
 
 def _conflicts(line: str, own: str) -> bool:

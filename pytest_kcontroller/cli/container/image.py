@@ -51,15 +51,18 @@ def site_packages(client: Any, image: str) -> Path:
     return Path(output.read().splitlines()[-1])
 
 
-def with_layer(client: Any, parent: str, lines: Sequence[str], private: Sequence[str] = ()) -> str:
+def with_layer(
+    client: Any, parent: str, lines: Sequence[str], private: Sequence[str] = (), *, has_index: bool = False
+) -> str:
     """Returns the id of `parent` with these requirements. Raises EnvironmentFailure.
 
-    A package in `private` is omitted if only the public index could supply it.
+    A package in `private` is omitted if only the public index could supply it. If the project `has_index`, the build
+    fails unless pip is kept from the public index.
     """
     if not lines:
         return parent
     requirements = {name: [line for line in lines if name_in_index(line) == name] for name in private}
-    settings = {"lines": lines, "private": list(requirements.items())}
+    settings = {"lines": lines, "private": list(requirements.items()), "has_index": has_index}
     tag = hashlib.sha256(f"{parent} {settings}".encode()).hexdigest()[:16]
     image = f"{REPOSITORY}:{tag}"
     if not mark_used(client, image):

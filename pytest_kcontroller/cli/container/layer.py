@@ -2,11 +2,13 @@
 
 SETTINGS is a JSON file with these keys:
 
-    lines    the lines of a requirements file, and constraints that begin with `PIN`
-    private  pairs of a package's name and the lines that require it by that name. The project takes such a package from
-             a source of its own, as in `[tool.uv.sources]`. The public index may have a stranger's package of that name,
-             so it is installed from another source or not at all.
-    proxies  the environment variables for HTTP proxies
+    lines      the lines of a requirements file, and constraints that begin with `PIN`
+    private    pairs of a package's name and the lines that require it by that name. The project takes such a package
+               from a source of its own, as in `[tool.uv.sources]`. The public index may have a stranger's package of
+               that name, so it is installed from another source or not at all.
+    has_index  whether the project declares an index of its own. Any package may then be private, so pip must not know
+               the public index.
+    proxies    the environment variables for HTTP proxies
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from pathlib import Path
 
 PIN = "constraint: "
 """Precedes each line that comes from a constraints file."""
-_PUBLIC_INDEX = re.compile(r"(?i)//(www\.)?pypi(\.python)?\.org[:/]")
+PUBLIC_INDEX = re.compile(r"(?i)//(www\.)?pypi(\.python)?\.org[:/]")
 
 
 def main(file: Path) -> int:
@@ -34,6 +36,10 @@ def main(file: Path) -> int:
     constraints = [line.removeprefix(PIN) for line in settings["lines"] if line.startswith(PIN)]
     lines += filter(_is_installed, constraints)  # an earlier layer may have chosen another version
     options = [line for line in lines if line.startswith("-")]
+    if settings.get("has_index") and any(map(PUBLIC_INDEX.search, [*_configured_indexes(), *options])):
+        what = "the project has its own index, but pip also uses the public one, which may have a stranger's package"
+        hint = "make your index the only one, with PIP_INDEX_URL in the --base image; or use --image"
+        sys.exit(f"kcontroller: in the runner: {what}\n  -> {hint}")
     urls = [line for line in lines if "/" in line and line not in options]
     if settings["private"] and urls:  # one of them may supply a private package
         _install(options + urls, constraints, "--no-deps", "-qqq")
@@ -65,16 +71,21 @@ def _is_installed(line: str) -> bool:
 
 def _private_sources(lines: list[str]) -> list[str]:
     """Returns the options that leave pip every source of the image and of `lines`, except the public index."""
+    options = [f"--extra-index-url {url}" for url in _configured_indexes()]
+    options += [line for line in lines if line.startswith("-")]
+    return ["--index-url file:///nonexistent", *(line for line in options if not PUBLIC_INDEX.search(line))]
+
+
+def _configured_indexes() -> list[str]:
+    """Returns the URLs of the indexes that the image's pip uses."""
     try:
         from pip._internal.commands import create_command
 
         configured, _ = create_command("install").parse_args([])
-        options = [f"--extra-index-url {url}" for url in (configured.index_url, *configured.extra_index_urls)]
+        return [] if configured.no_index else [configured.index_url, *configured.extra_index_urls]
     except (ImportError, AttributeError, TypeError) as error:
         hint = "choose a --base with another version of pip, or use --image"
         sys.exit(f"kcontroller: in the runner: cannot read which indexes pip uses: {error}\n  -> {hint}")
-    options += [line for line in lines if line.startswith("-")]
-    return ["--index-url file:///nonexistent", *(line for line in options if not _PUBLIC_INDEX.search(line))]
 
 
 def _install(lines: list[str], constraints: list[str], *options: str) -> int:

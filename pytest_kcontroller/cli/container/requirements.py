@@ -19,11 +19,13 @@ from packaging.utils import canonicalize_name
 
 from pytest_kcontroller.cli.container.entry import Kind
 from pytest_kcontroller.cli.container.layer import PIN
+from pytest_kcontroller.cli.container.private_sources import declared_indexes, index_options, mapped_names, value_at
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text_files import read_text
+from pytest_kcontroller.model.text_files import parse_toml, read_text
+from pytest_kcontroller.model.wording import abridge
 
 _OWN = re.compile(r"(?i)(^|/|egg=)pytest[-_.]kcontroller(-\d|/?$|[.\s\[<>=!~@;#&(])")
 _PROJECT = re.compile(r"((-e|--editable)[ =]*)?(file:)?\./?(\[.*\])?")
@@ -53,6 +55,8 @@ class Package:
     lines: list[str] = field(default_factory=list)
     mapped: list[str] = field(default_factory=list)
     unread: list[str] = field(default_factory=list)
+    has_index: bool = False
+    """Whether the project declares an index from which any of its packages may come."""
 
 
 def of_extras(names: str) -> list[str]:
@@ -71,28 +75,60 @@ def of_extras(names: str) -> list[str]:
     return sorted(found)
 
 
-def of_package(root: Path, listed: Sequence[str] = ()) -> Package:
-    """The constraints among the `listed` lines also apply to the project's dependencies."""
+def of_package(root: Path, listed: Sequence[str] = (), *, own_base: bool = False) -> Package:
+    """The constraints among the `listed` lines also apply to the project's dependencies.
+
+    Private sources need the user's `own_base` image, because the default one knows only the public index.
+    """
     file = root / "pyproject.toml"
     try:
         tables = tomllib.loads(read_text(file)) if file.exists() else {}
         building = tables.get("build-system", {}).get("requires", ["setuptools>=70.1"])
         running = tables.get("project", {}).get("dependencies", [])
         found = [line for line in building + running if not _is_own(line)]
-        mapped = _mapped_names(tables)
+        mapped = [name for name in mapped_names(tables) if not _is_own(name)]
+        needed = {name_in_index(line) for line in running if not _is_own(line)}
+        indexes = [
+            *declared_indexes(tables),
+            *_indexes_in_uv_settings(root / "uv.toml"),
+            *index_options(listed, covers_project=needed <= {"", *map(name_in_index, listed)}),
+        ]
         unread = _unread(root, tables) + [f"the source of {name}" for name in mapped]
     except (tomllib.TOMLDecodeError, AttributeError, TypeError) as error:
         hint = "correct the file, so that `pip install -e .` works"
         raise UsageError(f"cannot read the dependencies: {error}", where=str(file), hint=hint) from None
+    if not own_base:
+        _refuse_private_sources(mapped, indexes)
     if any(line.startswith("hatchling") for line in found):
         found.append("editables")  # hatchling declares it only during an editable build
     found += _shared_pins(listed, building)
     builds = "build-system" in tables or (root / "setup.py").exists()
     if not builds and "project" not in tables:
-        return Package("loose", [], mapped, unread)
-    opts_out = False in (_get(tables, "tool.uv.package"), _get(tables, "tool.poetry.package-mode"))
-    is_package = (builds or _get(tables, "project.entry-points")) and not opts_out
-    return Package("package" if is_package else "maybe-package", found, mapped, unread)
+        return Package("loose", [], mapped, unread, bool(indexes))
+    opts_out = False in (value_at(tables, "tool.uv.package"), value_at(tables, "tool.poetry.package-mode"))
+    is_package = (builds or value_at(tables, "project.entry-points")) and not opts_out
+    return Package("package" if is_package else "maybe-package", found, mapped, unread, bool(indexes))
+
+
+def _indexes_in_uv_settings(file: Path) -> list[str]:
+    """The file has the keys of `[tool.uv]`."""
+    if not file.exists():
+        return []
+    settings = parse_toml(read_text(file), file)
+    return [file.name for _ in declared_indexes({"tool": {"uv": settings}})]
+
+
+def _refuse_private_sources(mapped: Sequence[str], indexes: Sequence[str]) -> None:
+    if mapped:
+        cause = f"has its own source for {abridge(list(dict.fromkeys(mapped)), limit=10)}"
+    elif indexes:
+        cause = f"declares its own package index, with {indexes[0]}"
+    else:
+        return
+    raise UsageError(
+        f"the project {cause}, but the runner could install a stranger's public package of the same name",
+        hint="run in your own environment with --image, or pass a --base whose pip uses your index",
+    )
 
 
 def _shared_pins(listed: Sequence[str], building: list[str]) -> list[str]:
@@ -102,27 +138,11 @@ def _shared_pins(listed: Sequence[str], building: list[str]) -> list[str]:
     return [pin for pin in pins if name_in_index(pin.removeprefix(PIN)) not in tools]
 
 
-def _get(table: Any, path: str) -> Any:
-    for key in path.split("."):
-        table = table.get(key, {}) if isinstance(table, dict) else {}
-    return table
-
-
-def _mapped_names(tables: dict[str, Any]) -> list[str]:
-    names = list(_get(tables, "tool.uv.sources"))
-    for group in (_get(tables, "tool.poetry"), *_get(tables, "tool.poetry.group").values()):
-        for name, value in _get(group, "dependencies").items():
-            choices = value if isinstance(value, list) else [value]
-            if any(_get(choice, key) for choice in choices for key in ("path", "git", "url", "source")):
-                names.append(name)
-    return [canonicalize_name(name) for name in names if not _is_own(name)]
-
-
 def _unread(root: Path, tables: dict[str, Any]) -> list[str]:
     files = _UNREAD_FILES if "project" in tables else (*_UNREAD_FILES, "setup.py", "setup.cfg")
     found = [name for name in files if (root / name).exists()]
-    found += [f"[{name}]" for name in _UNREAD_TABLES if _get(tables, name)]
-    return found + [f"dynamic {name}" for name in _get(tables, "project.dynamic") if "dependencies" in name]
+    found += [f"[{name}]" for name in _UNREAD_TABLES if value_at(tables, name)]
+    return found + [f"dynamic {name}" for name in value_at(tables, "project.dynamic") if "dependencies" in name]
 
 
 def unread_files(root: Path, listed: list[str]) -> Iterator[str]:
@@ -158,12 +178,9 @@ def listed_in(
             found += listed_in(
                 file.parent / included[1], (*including, file.resolve()), quiet=quiet, allow_cycle=allow_cycle
             )
-        elif (included := _CONSTRAIN.fullmatch(line)) and not _is_left_to_pip(included[1]):
-            constraints = file.parent / included[1]
-            if constraints.exists():
-                found += listed_in(constraints, (*including, file.resolve()), PIN, quiet=quiet, allow_cycle=True)
-            elif not quiet:
-                print_note(f"{file}: ignoring `{line}`, because {constraints} does not exist\n  -> correct the line")
+        elif included := _CONSTRAIN.fullmatch(line):
+            constraints = _constraints_file(file, included[1])
+            found += listed_in(constraints, (*including, file.resolve()), PIN, quiet=quiet, allow_cycle=True)
         elif _PROJECT.fullmatch(line) and line.endswith("]"):
             hint = "list their packages in a file, and pass it as --requirements"
             raise UsageError(f"the runner cannot install the extras of `{line}`", where=str(file), hint=hint)
@@ -173,9 +190,18 @@ def listed_in(
     return found
 
 
-def _is_left_to_pip(name: str) -> bool:
-    """Whether this is a URL, or a file that only the base image can have."""
-    return "://" in name or "${" in name or (name.startswith("/") and not Path(name).exists())
+def _constraints_file(including: Path, name: str) -> Path:
+    """Only a local file can apply to every layer of the image. Errors omit a URL, which may have a password."""
+    if "://" in name or "${" in name:
+        hint = "save them in a file of the project, and name that after -c; or use --image"
+        raise UsageError(
+            "the runner cannot apply constraints from a URL or a variable", where=str(including), hint=hint
+        )
+    file = including.parent / name
+    if not file.exists():
+        hint = "correct or remove the -c line; or use --image"
+        raise UsageError(f"the constraints file {file} does not exist", where=str(including), hint=hint)
+    return file
 
 
 def _is_own(line: str) -> bool:

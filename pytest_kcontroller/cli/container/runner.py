@@ -47,7 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.cli.container.bounds import keep_own_bounds
+    from pytest_kcontroller.cli.container.bounds import check_own_bounds
     from pytest_kcontroller.cli.container.entry import Setup
     from pytest_kcontroller.cli.container.execution import run_command
     from pytest_kcontroller.cli.container.image import find_image, with_layer
@@ -70,11 +70,12 @@ def run(args: argparse.Namespace) -> int:
     files = args.requirements or Path().glob("requirements.txt")
     listed = [] if args.image else [line for file in files for line in listed_in(file)]
     own = [] if args.image else of_extras(",".join(args.extras or ["all"]))
-    package = Package("image") if args.image else of_package(project.root, listed)
+    package = Package("image") if args.image else of_package(project.root, listed, own_base=bool(args.base))
     expected = sorted({*plugin_distributions(), *package.mapped})
     unread = [] if args.requirements or args.image else [*package.unread, *unread_files(project.root, listed)]
     setup = Setup(kind=package.kind, expected=expected, unread=unread)
-    layers = keep_own_bounds(own, listed, package.lines)
+    layers = [listed, package.lines]
+    check_own_bounds(own, *layers)
     with engine() as client:
         from docker.errors import DockerException
         from requests import RequestException
@@ -88,7 +89,7 @@ def run(args: argparse.Namespace) -> int:
                 image = find_image(client, args.image or args.base or BASE, "--image" if args.image else "--base")
                 image = with_layer(client, image, own)
                 for lines in layers:
-                    image = with_layer(client, image, lines, package.mapped)
+                    image = with_layer(client, image, lines, package.mapped, has_index=package.has_index)
                 return run_command(
                     client, image, isolation, project, command, variables, setup=setup, allow_missing=args.allow_missing
                 )

@@ -201,12 +201,11 @@ def test_constraints_apply_to_every_layer_and_add_no_package(tmp_path):
     sources = '[tool.uv.sources]\nmapped.index = "ours"'
     append(root / "pyproject.toml", f'{PROJECT}dependencies = ["declared", "mapped"]\n{sources}')
     append(root / "requirements.txt", "-c constraints.txt\nlisted")
-    append(root / "constraints.txt", "\n".join(f"{name}==1" for name in [*names, "pytest"]))
+    append(root / "constraints.txt", "\n".join(f"{name}==1" for name in names))
     with built_image(tmp_path / "base", runner_base(LIGHT, "setuptools")) as base:
         done = run(root, "python3 -m pip freeze", "--base", base, "--extras", LIGHT)
     installed = [line for line in done.stdout.splitlines() if line.partition("==")[0] in names]
     assert installed == ["declared==1", "earlier==1", "listed==1", "mapped==1"], done.stdout
-    assert "ignoring the constraint `pytest==1`" in done.stdout
 
 
 @pytest.mark.parametrize("create", exhaustive_except(["ln -s /run", "mkdir", "true"], "ln -s /run"))

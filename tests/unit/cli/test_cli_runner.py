@@ -138,17 +138,12 @@ def test_constraints_are_read_beside_the_file_that_names_them(tmp_path, option):
     assert not list(unread_files(tmp_path, listed))
 
 
-@pytest.mark.parametrize("line", ["-c https://example.invalid/pins.txt", "-c /in/the/image.txt", "-c ${PINS}"])
-def test_constraints_from_elsewhere_are_left_to_pip(tmp_path, line):
-    write(tmp_path, {"dev.txt": line})
-    assert listed_in(tmp_path / "dev.txt") == [line]
-
-
-def test_a_missing_constraints_file_gets_one_note(tmp_path, capsys):
-    write(tmp_path, {"requirements.txt": "-r base.txt", "base.txt": "-c constraints.txt\na"})
-    assert listed_in(tmp_path / "requirements.txt") == ["a"]
-    assert not list(unread_files(tmp_path, ["a"]))
-    assert capsys.readouterr().err.count("constraints.txt does not exist") == 1
+@pytest.mark.parametrize("name", ["https://me:made-up@example.invalid/a.txt", "/in/the/image.txt", "${PINS}", "a.txt"])
+def test_constraints_that_cannot_be_read_are_refused(tmp_path, name):
+    write(tmp_path, {"dev.txt": "-r base.txt", "base.txt": f"-c {name}"})
+    with pytest.raises(UsageError, match=r"base\.txt.*constraints") as raised:
+        listed_in(tmp_path / "dev.txt")
+    assert "made-up" not in str(raised.value)
 
 
 @pytest.mark.parametrize("flag", ["-c", "-r"])
@@ -202,7 +197,7 @@ def test_only_a_package_must_install_and_unread_dependencies_are_named(tmp_path,
 def test_a_mapped_name_is_found_in_any_spelling(tmp_path, table):
     dependencies = "project.dependencies = ['pytest-kcontroller', 'our.rules[a]>1']"
     write(tmp_path, {"pyproject.toml": f"{dependencies}\n{table}.Our_Rules.path = '../rules'"})
-    package = of_package(tmp_path)
+    package = of_package(tmp_path, own_base=True)
     assert list(map(name_in_index, package.lines)) == ["setuptools", "our-rules"]
     assert package.mapped == ["our-rules"]
 
@@ -317,6 +312,7 @@ def test_other_variables_are_passed_only_on_request(monkeypatch):
         ("-- pytest", {"pyproject.toml": "project = 1"}, "cannot read the dependencies"),
         ("-- pytest", {"requirements.txt": "-r requirements.txt"}, "includes itself"),
         ("-- pytest", {"requirements.txt": "-e .[test]"}, "cannot install the extras"),
+        ("-- pytest", {"pyproject.toml": "tool.uv.sources.rules.path = '../rules'"}, "its own source for rules"),
     ],
 )
 def test_bad_input_is_rejected_before_anything_starts(tmp_path, monkeypatch, capsys, words, files, message):

@@ -2,8 +2,9 @@
 
 import pytest
 
-from pytest_kcontroller.cli.container.bounds import keep_own_bounds
+from pytest_kcontroller.cli.container.bounds import check_own_bounds
 from pytest_kcontroller.cli.container.layer import PIN
+from pytest_kcontroller.errors import UsageError
 
 OWN = ["pytest>=8", "kazoo<2.12,>=2.11", "google-crc32c>=1.7", "pyspark<5,>=4.0"]
 CONFLICTING = [
@@ -36,19 +37,19 @@ OTHERS = [
 
 
 @pytest.mark.parametrize("pin", CONFLICTING)
-def test_a_conflicting_constraint_leaves_every_layer_with_one_note(pin, capsys):
-    layers = keep_own_bounds(OWN, ["pytest", f"{PIN}{pin} --hash=sha256:00"], ["a", PIN + pin])
-    assert layers == [["pytest"], ["a"]]
-    assert capsys.readouterr().err.count(f"ignoring the constraint `{pin}`, because pytest-kcontroller needs") == 1
+def test_a_conflicting_constraint_is_refused(pin):
+    with pytest.raises(UsageError) as raised:
+        check_own_bounds(OWN, ["pytest", f"{PIN}{pin} --hash=sha256:00"], ["a", PIN + pin])
+    assert f"cannot apply the constraint `{pin}`, because pytest-kcontroller needs" in raised.value.what
 
 
 @pytest.mark.parametrize("pin", OTHERS)
 def test_other_constraints_apply_without_a_note(pin, capsys):
-    assert keep_own_bounds(OWN, [PIN + pin]) == [[PIN + pin]]
+    check_own_bounds(OWN, [PIN + pin])
     assert capsys.readouterr().err == ""
 
 
 @pytest.mark.parametrize("lines", [["pytest==7.4.4"], [f"{PIN}pyspark==3.5.1", "pyspark"]])
 def test_a_version_that_the_project_itself_needs_stays_with_a_note(lines, capsys):
-    assert keep_own_bounds(OWN, lines) == [lines]
+    check_own_bounds(OWN, lines)
     assert f"keeping your requirement `{lines[0].removeprefix(PIN)}`" in capsys.readouterr().err
