@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from kcontroller_chaos.campaign.definition import Campaign
+from kcontroller_chaos.campaign.secret_entries import settings_without_secrets
 from kcontroller_chaos.campaign.seeds import ascending
 from kcontroller_chaos.campaign.sequences import Chain
 from kcontroller_chaos.checking import Outcome
@@ -138,7 +139,7 @@ def compare(
     with environment(spec.env):
         campaign = spec.load_campaign()
     first, second = (
-        _Variant(name, dict(settings), variant_spec(spec, campaign, settings, f"variant {name}"))
+        _Variant(name, settings_without_secrets(settings), variant_spec(spec, campaign, settings, f"variant {name}"))
         for name, settings in (("A", a), ("B", b))
     )
     varies_timeout = TIMEOUT_KEY in a or TIMEOUT_KEY in b
@@ -151,7 +152,7 @@ def compare(
             variant = _variant_of(run, first, second)
             variant.add(run)
             if not _is_comparable(run):
-                excluded.append(_excluded(run, variant, _command(run, variant, spec, a, b)))
+                excluded.append(_excluded(run, variant, _command(run, variant, spec, first.settings, second.settings)))
             on_run(run)
     if missing := 2 * len(seeds) - len(first.targets) - len(second.targets):
         raise KControllerError(f"the executor returned no result for {missing} of {2 * len(seeds)} runs")

@@ -12,6 +12,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from kcontroller_chaos.campaign.actions import ATTRIBUTE_OF_KEY, Action
+from kcontroller_chaos.campaign.secret_entries import without_secrets
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.evaluation.fallback import EXPLORE
 from kcontroller_chaos.search.spec import RunSpec
@@ -94,7 +95,7 @@ def source_of(spec: RunSpec, invariant: str) -> str:
         options["file"] = spec.file
     if spec.controllers is not None:  # 0 overrides the campaign too
         options["controllers"] = spec.controllers
-    lines = spec.campaign.replace("\r\n", "\n").removesuffix("\n").split("\n")
+    lines = without_secrets(spec.campaign).replace("\r\n", "\n").removesuffix("\n").split("\n")
     return _TEMPLATE.format(
         campaign="".join(_escaped(line).replace('"""', r"\"\"\"") + "\n" for line in lines),
         actions="".join(f"    {_literal(_without_defaults(action))},\n" for action in spec.schedule.actions),

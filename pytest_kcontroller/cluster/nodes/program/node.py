@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster.program import Program, substitute
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.processes import Supervised, state_of
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
+from pytest_kcontroller.model.secret_values import is_secret
 
 DEFAULT_ENV: Mapping[str, str] = {"PYTHONUNBUFFERED": "1"}
 """Variables that make Python output appear immediately. Programs in other languages must flush stdout themselves."""
@@ -91,11 +92,14 @@ class ProgramNode(MultiProcessNode):
             command=self._as_user([*map(self.substitute, self._program.command)]),
             log=self.log,
             env={**DEFAULT_ENV, **(self._account.env if self._account else {}), **env},
-            # A value without placeholders may be a secret.
-            redacted_env={name: "..." if value == self._program.env[name] else value for name, value in env.items()},
+            redacted_env={name: self._redacted(name, value) for name, value in env.items()},
             stdout=self.stdout,
             program=self._program,
         )
+
+    def _redacted(self, name: str, value: str) -> str:
+        """Any value without placeholders may be a secret too."""
+        return "..." if value == self._program.env[name] or is_secret(name, value) else value
 
     def start_error(self, phase: str, seconds: float) -> StartError:
         log = written_last(self.stdout, self.log) or self.log

@@ -1,0 +1,108 @@
+"""Secrets stay out of stored campaigns, shrunk files and regression tests."""
+
+import tomllib
+from dataclasses import replace
+
+import pytest
+
+from kcontroller_chaos.campaign.secret_entries import settings_without_secrets, split_secrets, with_secrets
+from kcontroller_chaos.search import RunSpec, StoredSchedule, regression
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.secret_values import has_url_with_password
+
+SERVICE = """# A service
+[campaign]
+name = "service"
+duration_s = 1
+
+[cluster]
+nodes = 1
+
+[system]
+command = "{python} -c pass {zk}"
+env = { DB_PASSWORD = "made-up-1", DATABASE = "postgres://me:made-up-2@db", MODE = "fast", TOKEN = "" }
+
+[[invariants]]
+kind = "exists_after_healing"
+path = "/leader"
+"""
+PLUGIN = """
+from kcontroller_plugins import RankingSelector
+from pytest_kcontroller.hookspecs import hookimpl
+
+class ByLoad(RankingSelector):
+    name = "by-load"
+
+    def __init__(self, url=""):
+        self.url = url
+
+    def rank(self, partition, broker):
+        return broker
+
+@hookimpl
+def kcontroller_leader_selectors():
+    return [ByLoad]
+"""
+CLIENTS = """
+[[workload]]
+env.aws_access_key_id = "made-up-3"
+
+[[vary.clients.other.workload]]
+env.DB_PASSWORD = "made-up-4"
+"""
+
+
+def test_the_environment_restores_what_a_copy_omits(monkeypatch):
+    text, secrets = split_secrets(SERVICE + CLIENTS)
+    assert "made-up" not in text
+    assert text.startswith("# A service\n")
+    assert list(secrets) == ["DB_PASSWORD", "DATABASE", "aws_access_key_id", "DB_PASSWORD_2"]
+    assert split_secrets(text) == (text, {})
+    for name, value in secrets.items():
+        monkeypatch.setenv(name, value)
+    assert with_secrets(tomllib.loads(text), "copy.toml") == tomllib.loads(SERVICE + CLIENTS)
+
+
+def test_a_regression_test_takes_its_secrets_from_the_environment(monkeypatch):
+    original = RunSpec(campaign=SERVICE, schedule=StoredSchedule(1, ()))
+    source = regression.source_of(original, "leader")
+    assert "made-up" not in source
+    monkeypatch.delenv("DB_PASSWORD", raising=False)
+    monkeypatch.setenv("DATABASE", "made-up-2")
+    with pytest.raises(UsageError, match="the environment lacks DB_PASSWORD"):
+        regression.spec_in(source).load_campaign()
+    monkeypatch.setenv("DB_PASSWORD", "made-up-1")
+    campaign = regression.spec_in(source).load_campaign()
+    assert campaign.program.env["DB_PASSWORD"] == "made-up-1"
+    assert campaign.sha256 == original.load_campaign().sha256
+    assert "made-up" not in str(campaign.variations), "shrinking writes this document"
+
+
+def test_a_comparison_omits_the_secrets_of_its_variants():
+    shown = settings_without_secrets({"env.TOKEN": "made-up", "env.MODE": 1, "system.env": {"SECRET": "made-up"}})
+    assert "made-up" not in str(shown)
+    assert shown["env.MODE"] == 1
+
+
+@pytest.mark.parametrize(
+    ("value", "found"),
+    [
+        ({"urls": ["redis://:made-up@db"]}, True),
+        ("jdbc:postgresql://db/a?user=me&password=made-up", True),
+        ("https://me@host:8080/a@b", False),
+        ("https://host:8080?mail=me@example.invalid", False),
+    ],
+)
+def test_a_url_with_a_password_is_recognised(value, found):
+    assert has_url_with_password(value) == found
+
+
+def test_only_a_new_run_refuses_an_option_with_a_password(tmp_path, monkeypatch):
+    (tmp_path / "selector_with_url.py").write_text(PLUGIN)
+    monkeypatch.syspath_prepend(tmp_path)
+    selectors = {"all": {"name": "by-load", "url": "https://me:made-up@metrics.invalid/"}}
+    spec = RunSpec.from_file("builtin:smoke", backend="sim", plugins=("selector_with_url",), selectors=selectors)
+    with pytest.raises(UsageError, match="`url` of by-load has a URL with a password") as raised:
+        spec.check()
+    assert "made-up" not in str(raised.value)
+    replace(spec, schedule=StoredSchedule(1, ())).check()
