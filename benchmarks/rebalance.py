@@ -72,7 +72,7 @@ def measure_selector(file: Path, brokers: int) -> None:
     times = []
     for partitions in (10_000, 100_000):
         file.write_text("".join(describe(brokers, partitions, partitions // 20)))
-        options = ("--plugin", "demote", "--selector", f"demote:brokers=[{FIRST_ID}]", "--strict")
+        options = ("--plugin", "demote", "--selector", f"demote:brokers=[{FIRST_ID}]")
         _, cpu_s, _ = measure(file, range(brokers), *options)
         times.append(cpu_s)
         print(f"demote, {partitions} partitions: {cpu_s:.1f} CPU s")

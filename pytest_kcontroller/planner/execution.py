@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator
 
 from kcontroller_chaos.campaign.layout import Layout
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner.figures import changes_of
 from pytest_kcontroller.planner.live_brokers import LiveBrokers, name_brokers
@@ -15,31 +16,44 @@ from pytest_kcontroller.plugin.rebalancing import Topics
 class Execution:
     """The execution of the plan that turns `layout` into `placed`."""
 
-    def __init__(self, layout: Layout, placed: Topics, racks: Mapping[int, str], live: LiveBrokers) -> None:
+    def __init__(self, layout: Layout, placed: Topics, live: LiveBrokers, unreachable: Collection[int]) -> None:
         self._layout = layout
-        self._racks = racks
+        self._unreachable = unreachable
         self._live = live
         self._changes = list(changes_of(layout.topics, placed))
-        self.dead_targets = live.down({broker for change in self._changes for broker in change.new})
-        """Kafka rejects all of a plan that names one of these."""
         self._dead_sources = live.down({broker for change in self._changes for broker in change.old})
         copies_data = any(set(change.new) != set(change.old) for change in self._changes)
         self.has_throttle = copies_data and not self._dead_sources
         """Kafka's tool sets a throttle on each old and new replica, and times out on a dead one (KAFKA-13392)."""
 
+    def check(self) -> None:
+        """Raises UsageError if the plan names a broker that is down or unreachable."""
+        targets = {broker for change in self._changes for broker in change.new}
+        if dead := self._live.down(targets):
+            what = f"Kafka would reject the plan, because it names a dead broker{self._live.remark(dead)}"
+            raise UsageError(what, hint=f"start or drain {name_brokers(dead)}, and then export and plan again")
+        if unreachable := sorted(targets.intersection(self._unreachable)):
+            names = name_brokers(unreachable)
+            what = f"the plan names {names}, for which kafka-broker-api-versions printed an error"
+            raise UsageError(what, where="--racks", hint=f"export again; if the error stays, repair or drain {names}")
+
     def notes(self) -> list[str]:
-        return [*self._notes_on_brokers(), *self._notes_on_isrs(), *self._notes_on_racks(), *self._notes_on_leaders()]
+        return [*self._notes_on_brokers(), *self._notes_on_isrs(), *self._notes_on_leaders()]
 
     def _notes_on_brokers(self) -> Iterator[str]:
         live = self._live
-        if self.dead_targets:
-            yield f"Kafka rejects the whole plan, because it names a dead broker{live.remark(self.dead_targets)}"
-        elif self._dead_sources:
+        sources = {broker for change in self._changes for broker in change.old}
+        if unreachable := sorted(sources.intersection(self._unreachable)):
+            yield (
+                f"kafka-broker-api-versions printed an error for {name_brokers(unreachable)}; "
+                "--throttle times out on a broker that is down, so export again before you execute the plan"
+            )
+        if self._dead_sources:
             yield (
                 f"{live.describe_down(self._dead_sources)}, so --throttle would time out and move nothing; "
                 "without it, copying is unlimited"
             )
-        if others := set(live.down(self._layout.brokers)) - {*(self.dead_targets or self._dead_sources)}:
+        if others := set(live.down(self._layout.brokers)) - {*self._dead_sources}:
             yield live.describe_down(others)
 
     def _notes_on_isrs(self) -> Iterator[str]:
@@ -61,20 +75,6 @@ class Execution:
             yield (
                 f"no partition with a leader has {name_brokers(never_in_sync)} in sync, and the commands fail if a "
                 f"broker is down; to find out, {remedy}"
-            )
-
-    def _notes_on_racks(self) -> Iterator[str]:
-        """A drained broker may have no known rack, and then does not count."""
-
-        def racks_of(replicas: tuple[int, ...]) -> list[str]:
-            return sorted({self._racks[broker] for broker in replicas if broker in self._racks})
-
-        if fewer := [change for change in self._changes if len(racks_of(change.new)) < len(racks_of(change.old))]:
-            topic, number, old, new = fewer[0]
-            yield (
-                f"partitions that end in fewer racks than today: {len(fewer)}, such as {topic}-{number}, "
-                f"from {list(old)} in {', '.join(racks_of(old))} to {list(new)} in {', '.join(racks_of(new))}"
-                f"{self._live.remark((*old, *new))}"
             )
 
     def _notes_on_leaders(self) -> Iterator[str]:

@@ -43,7 +43,7 @@ def brokers_of(moves: Sequence[Change]) -> list[int]:
 
 
 def describe(moves: Sequence[Change], *, checked: bool) -> str:
-    """Returns the note on the reverted moves. `checked` says that --strict applied the own rule before that."""
+    """Returns the note on the reverted moves. `checked` says that the own rule was applied before that."""
     names = abridge([f"{move.topic}-{move.number}" for move in moves], limit=_MAX_NAMED)
     note = (
         f"partitions without a leader, which the plan leaves where they are: {len(moves)} ({names}); "

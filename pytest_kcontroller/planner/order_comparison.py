@@ -30,13 +30,16 @@ class Agreement:
     """The first election in which the leaders differ."""
 
 
-def compare_elections(cluster: LayoutElections, on_kafka_elections: OnElections) -> list[Agreement]:
-    """Returns a row for each situation. Each failure starts from the same cluster, in which the first replicas lead."""
+def compare_elections(cluster: LayoutElections, on_kafka_elections: OnElections | None) -> list[Agreement]:
+    """Returns a row for each situation. Each failure starts from the same cluster, in which the first replicas lead.
+
+    With `on_kafka_elections`, the selector's own rule is applied to Kafka's choices.
+    """
     rows = {situation: Agreement(situation) for situation in SITUATIONS}
     for situation, failure, states in cluster.progress.track("comparing the elections", list(_failures(cluster))):
         candidates = {tp: [broker for broker in states[tp].isr if broker not in failure.brokers] for tp in states}
         possible = {tp: state for tp, state in states.items() if candidates[tp]}
-        if possible and cluster.has_own_rule and failure.reason in cluster.reasons:
+        if on_kafka_elections and possible and cluster.has_own_rule and failure.reason in cluster.reasons:
             _, events = cluster.elect(cluster.judged_kafka, failure, possible)
             on_kafka_elections(failure, len(possible), events)
 

@@ -44,7 +44,7 @@ class PlanVerdict:
             findings.append(Finding(topic, ruling.problem, ruling.traceback))
 
     @property
-    def strict_status(self) -> ExitCode:
+    def status(self) -> ExitCode:
         if self.breaches:
             return ExitCode.VIOLATED
         return ExitCode.UNKNOWN if self.undecided else ExitCode.OK

@@ -21,12 +21,14 @@ class PlanInput:
     layout: Layout
     racks: Mapping[int, str | None]
     """Has an entry for each broker that the plan may use."""
+    known_racks: Mapping[int, str]
+    """All of --racks, which may include drained brokers."""
     live: LiveBrokers
     plugins: Plugins
     choice: Choice
     limit_s: float
-    strict: bool
     strict_layout: bool
+    """Whether the own rule also applies to the finished layout, and to Kafka's elections on it."""
     controller: int
     progress: Progress
 

@@ -19,7 +19,7 @@ from pytest_kcontroller.planner.own_rule import Finding, OrderVerdict
 from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
 from pytest_kcontroller.planner.replica_order import order_replicas
 from pytest_kcontroller.runtime.garbage import rare_collections
-from pytest_kcontroller.runtime.own_rule import METHOD, OWN_RULE
+from pytest_kcontroller.runtime.own_rule import OWN_RULE
 
 
 def propose(given: PlanInput) -> Proposal:
@@ -27,25 +27,21 @@ def propose(given: PlanInput) -> Proposal:
     layout = given.layout
     cluster = LayoutElections(given)
     findings = _Findings(cluster.name)
+    by_kafka = _Findings(cluster.name)
     with rare_collections():
         order_replicas(cluster, partial(findings.add, cluster.name))
-        agreements = compare_elections(cluster, partial(findings.add, "Kafka"))
-        finished = _judge_final_election(cluster)
+        agreements = compare_elections(cluster, partial(by_kafka.add, "Kafka") if given.strict_layout else None)
+        if given.strict_layout:
+            final = _judge_final_election(cluster)
+            by_kafka.verdict.requests += final.requests
+            finished_layout.enforce(finished_layout.mark(final), by_kafka.verdict)
+    findings.verdict.requests += by_kafka.verdict.requests
+    hint = finished_layout.enforce(by_kafka.verdict, findings.verdict)
 
     placed: dict[str, list[tuple[int, ...]]] = {topic: [] for topic in layout.topics}
     for tp, replicas in cluster.replicas():
         placed[tp.topic].append(replicas)
     notes = list(findings.notes())
-    hint = ""
-    if given.strict_layout:
-        findings.verdict.requests += finished.requests
-        hint = finished_layout.enforce(finished, findings.verdict)
-    else:
-        notes += finished_layout.describe(finished)
-    if given.strict and not cluster.has_own_rule:
-        notes.append(f"--strict checked nothing, because the selector has no method {METHOD}")
-    elif given.strict and not findings.verdict.requests:
-        notes.append("--strict checked nothing, because no election had one of the selector's reasons and a candidate")
     if cluster.needs_config:
         notes += config_notes("selector", layout)
     if not cluster.defines_preferred_leader:

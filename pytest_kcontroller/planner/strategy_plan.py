@@ -8,14 +8,17 @@ from functools import partial
 from kcontroller_plugins import RankingStrategy
 from kcontroller_plugins._ranking_strategy import keep_replicas
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.config_input import needs_config
+from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner import finished_layout, leaderless
 from pytest_kcontroller.planner.figures import fewest_moves, moves
 from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
+from pytest_kcontroller.planner.rack_spread import RackSpread
 from pytest_kcontroller.planner.strategy_rule import StrategyRule
 from pytest_kcontroller.plugin.rebalancing import Sizes, rebalance
-from pytest_kcontroller.runtime.own_rule import METHOD, has_own_rule
+from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.rng import NamedRng
 
 KEEP_FLAG = "--keep-replicas"
@@ -36,6 +39,12 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         keep_replicas(strategy)
 
     allowed: set[int] = set()
+    spread = RackSpread(strategy, layout.topics, given.known_racks)
+
+    def record(request: AssignmentRequest, placement: Mapping[int, tuple[int, ...]], excluded: Exclusions) -> None:
+        allowed.update(allowed_brokers(request, excluded))
+        spread.add(request, placement, excluded)
+
     place = partial(
         rebalance,
         topics=layout.topics,
@@ -46,26 +55,23 @@ def propose(given: PlanInput, sizes: Sizes, fixed_bytes: Mapping[int, int], *, s
         configs=layout.configs,
     )
     track = partial(given.progress.track, "placing the topics")
-    placed = place(strategy, limit_s=given.limit_s, on_allowed=allowed.update, track=track)
+    placed = place(strategy, limit_s=given.limit_s, on_result=record, track=track)
 
     verdict = None
     hint = ""
     notes: list[str] = []
     if has_own_rule(strategy):
-        verdict, finished = StrategyRule(strategy, create, place, placed, given.strict, given.progress).judge()
-        if given.strict_layout:
-            hint = finished_layout.enforce(finished, verdict)
-        else:
-            notes += finished_layout.describe(finished)
-    elif given.strict:
-        notes.append(f"--strict checked nothing, because the strategy has no method {METHOD}")
+        rule = StrategyRule(strategy, create, place, placed, given.progress)
+        verdict, finished = rule.judge(strict_layout=given.strict_layout)
+        hint = finished_layout.enforce(finished_layout.mark(finished), verdict)
     if needs_config(strategy):
         notes += config_notes("strategy", layout)
-    brokers = [broker for broker in racks if broker in allowed] or list(racks)  # `assign_all` excludes none
+    brokers = [broker for broker in racks if broker in allowed]
     if left_out := leaderless.find_moves(layout, placed, given.live):
         placed = leaderless.revert(placed, left_out)
         brokers = sorted({*brokers, *leaderless.brokers_of(left_out)})
-        notes.append(leaderless.describe(left_out, checked=given.strict and verdict is not None))
+        notes.append(leaderless.describe(left_out, checked=verdict is not None))
+    spread.check(placed)
     moved = moves(layout.topics, placed)
     fewest = fewest_moves(layout.topics, placed)
     if moved > MAX_EXCESS * fewest:

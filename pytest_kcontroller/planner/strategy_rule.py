@@ -11,7 +11,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.cluster_view import LazyTopics, were_topics_read
@@ -22,12 +21,6 @@ from pytest_kcontroller.plugin.plan_views import FinishedPlan
 from pytest_kcontroller.plugin.rebalancing import Topics
 from pytest_kcontroller.plugin.requests import copy_request
 from pytest_kcontroller.runtime.own_rule import OwnRule, Ruling
-from pytest_kcontroller.runtime.scale import scale_timeout
-
-BUDGET_S = 10.0
-BUDGET_PER_REQUEST_S = 0.002
-"""Without --strict, these limit the whole check, because a rule that reads all topics takes quadratic time."""
-_OUT_OF_TIME = Ruling("the check ran out of time; --strict checks every request", decided=False)
 
 
 class _RequestKey(NamedTuple):
@@ -47,18 +40,17 @@ class StrategyRule:
     create: Callable[[], object]
     rebalance: Callable[..., Topics]
     placed: Topics
-    strict: bool
     progress: Progress
 
-    def __post_init__(self) -> None:
-        self._elapsed_s = stopwatch()
-        self._applied = 0
+    def judge(self, *, strict_layout: bool) -> tuple[PlanVerdict, PlanVerdict]:
+        """Returns the verdict on each choice as it was made, and that on the passed ones in the finished layout.
 
-    def judge(self) -> tuple[PlanVerdict, PlanVerdict]:
-        """Returns the verdict on each choice as it was made, and that on the passed ones in the finished layout."""
+        Without `strict_layout`, the second is empty.
+        """
         rulings, readers = self._apply_to_requests()
         passed_readers = {key for key in readers if not rulings[key].problem}
-        return _verdict_of(rulings), _verdict_of(self._apply_in_finished_layout(passed_readers))
+        finished = self._apply_in_finished_layout(passed_readers) if strict_layout else {}
+        return _verdict_of(rulings), _verdict_of(finished)
 
     def _apply_to_requests(self) -> tuple[dict[_RequestKey, Ruling], set[_RequestKey]]:
         """Returns the rulings on the requests as the strategy got them, and the requests whose topics the rule read."""
@@ -103,12 +95,8 @@ class StrategyRule:
         self.rebalance(replay, limit_s=None, track=partial(self.progress.track, stage))  # `OwnRule` limits each call
 
     def _apply(self, rule: OwnRule | Ruling, request: AssignmentRequest) -> Ruling:
-        budget_s = scale_timeout(BUDGET_S + BUDGET_PER_REQUEST_S * self._applied)
-        if not self.strict and self._elapsed_s() > budget_s:
-            return _OUT_OF_TIME
         if isinstance(rule, Ruling):
             return rule
-        self._applied += 1
         (ruling,) = rule.apply([(copy_request(request), _placement(request, self.placed))])
         return ruling
 

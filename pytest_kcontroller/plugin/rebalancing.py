@@ -12,7 +12,7 @@ from typing import TypeVar
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
 from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input, needs_config
-from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers, exclusions_of
+from pytest_kcontroller.model.exclusions import Exclusions, exclusions_of
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.succession import Succession
 from pytest_kcontroller.model.text import printable, safe_repr
@@ -25,6 +25,7 @@ Topics = Mapping[str, Sequence[tuple[int, ...]]]
 """Topic -> the replicas of each partition, preferred leader first."""
 Sizes = Mapping[str, Mapping[int, int]]
 """Topic -> partition number -> bytes of one replica."""
+OnResult = Callable[[AssignmentRequest, Mapping[int, tuple[int, ...]], Exclusions], None]
 
 T = TypeVar("T")
 
@@ -78,7 +79,7 @@ def rebalance(
     limit_s: float | None,
     fixed_bytes: Mapping[int, int] | None = None,
     configs: Mapping[str, Config] | None = None,
-    on_allowed: Callable[[Sequence[int]], None] = lambda brokers: None,
+    on_result: OnResult = lambda request, placement, excluded: None,
     track: Callable[[Sequence[AssignmentRequest]], Iterable[AssignmentRequest]] = iter,
 ) -> Topics:
     """Returns the new placement of `topics` on the brokers in `racks`. Raises StrategyFailedError.
@@ -87,7 +88,7 @@ def rebalance(
     names. `assign` gets one at a time, and sees its earlier results in `existing`, `topics` and the brokers' load. A
     strategy with the method `assign_all` gets all requests in one call instead. `limit_s` is the timeout of each call.
     `fixed_bytes` is each broker's load outside `topics`, which every request includes. `configs` maps a topic to its
-    configs. `on_allowed` receives the brokers that `assign` allowed for each request. `track` yields the requests for
+    configs. `on_result` receives each request with its valid result and exclusions. `track` yields the requests for
     `assign`, and can thus show the progress.
     """
     placed = {topic: dict(enumerate(topics[topic])) for topic in sorted(topics)}
@@ -99,13 +100,13 @@ def rebalance(
         configs = dict.fromkeys(placed, UNDECLARED)
     requests = list(_requests(placed, brokers, sizes, configs))
     if (assign_all := getattr(strategy, "assign_all", None)) is not None:
-        results = _call(
-            "", limit_s, lambda: list(map(plain_placement, assign_all(list(map(copy_request, requests)), draw)))
-        )
+        results = _call("", limit_s, lambda: list(map(_unpack, assign_all(list(map(copy_request, requests)), draw))))
         if len(results) != len(requests):
             raise StrategyFailedError(f"assign_all returned {len(results)} results for {len(requests)} requests")
-        for request, result in zip(requests, results, strict=True):
-            placed[request.topic].update(_validated(result, request))
+        for request, (result, excluded) in zip(requests, results, strict=True):
+            replicas = _validated(result, request)
+            on_result(request, replicas, excluded)
+            placed[request.topic].update(replicas)
     else:
         loads = BrokerLoads(topics, sizes, fixed_bytes)
         views = PlanViews(topics, placed, loads.succession)
@@ -117,8 +118,8 @@ def rebalance(
                 loaded = replace(request, brokers=loaded_brokers, topics=others)
                 assign = partial(_assign, strategy, loaded, draw)
                 result, excluded = _call(f"topic {request.topic!r}: ", limit_s, assign, loaded)
-            on_allowed(allowed_brokers(request, excluded))
             replicas = _validated(result, loaded)
+            on_result(request, replicas, excluded)
             loads.add(replicas, request.sizes)
             placed[request.topic].update(replicas)
     return {topic: tuple(partitions.values()) for topic, partitions in placed.items()}
@@ -150,7 +151,10 @@ def _requests(
 def _assign(
     strategy: AssignmentStrategy, request: AssignmentRequest, draw: Callable[[int], int]
 ) -> tuple[object, Exclusions]:
-    result = strategy.assign(copy_request(request), draw)
+    return _unpack(strategy.assign(copy_request(request), draw))
+
+
+def _unpack(result: object) -> tuple[object, Exclusions]:
     return plain_placement(result), exclusions_of(result)
 
 

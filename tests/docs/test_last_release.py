@@ -27,6 +27,8 @@ pytestmark = pytest.mark.slow
 RELEASE = "a37f35be"  # 1.3.0
 UPGRADED: dict[str, str] = {
     "docs/examples/upstream/test_unclean_election.py:1": "If the test loses records on purpose",
+    "docs/2-other-uses/draining.md:219": "To rehearse a bad plan, write it by hand",
+    "docs/2-other-uses/draining.md:253": "To rehearse a bad plan, write it by hand",
 }
 """The examples that no longer work, each with a phrase from CHANGELOG.md or changes/*.breaking.md."""
 

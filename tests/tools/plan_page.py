@@ -70,10 +70,10 @@ class Operator:
         with ThreadPoolExecutor() as pool:
             list(pool.map(self.run, commands("Export the layout")))
 
-    def plan(self, command, plan):
+    def plan(self, command, plan, status=0):
         """Exports, runs a `rebalance` command with the output file `plan`, and returns its summary."""
         self.export()
-        return self.run(re.sub(r"-o \S+", f"-o {plan}", command))
+        return self.run(re.sub(r"-o \S+", f"-o {plan}", command), status)
 
     def check_fit(self, command, plan, *, fits=True):
         """Plans again, compares the two files, and returns the newer summary."""

@@ -21,6 +21,12 @@ def random_layout(seed):
     return layout, {broker: draw.choice("xyz") for broker in brokers}
 
 
+def without_racks(brokers):
+    """Saves Kafka's list of these live brokers, which have no racks, and returns the option that reads it."""
+    Path("live.txt").write_text("".join(f"host:9092 (id: {broker} rack: null) -> (\n)\n" for broker in brokers))
+    return "--racks=live.txt"
+
+
 def rebalance(capsys, layout, *options, racks=None):
     """Saves the layout in the current directory, and returns the JSON document of the command."""
     entries = [{"topic": topic, "partition": n, "replicas": replicas} for (topic, n), replicas in layout.items()]

@@ -6,7 +6,7 @@ docs/3-reference/campaigns.md (Layout files) lists what is reproduced, and what 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,7 +14,6 @@ from kcontroller_chaos.campaign import kcat_output
 from kcontroller_chaos.campaign.describe_output import (
     DELETIONS,
     LEADERS,
-    MOVING,
     OFFLINE,
     PARTITION,
     SHRUNK,
@@ -31,7 +30,6 @@ MIXED = (
     "replica counts differ within these topics (output of --zookeeper or kcat does not mark reassignments in progress)"
 )
 _FOR_PLANS = {
-    MOVING: "the plan assumes that these reassignments in progress have completed, so wait for them",
     OFFLINE: "these partitions have offline replicas or no leader",
     SHRUNK: "these partitions have replicas out of sync, which Kafka does not elect",
     DELETIONS: "these topics are being deleted, so Kafka does not move them",
@@ -64,6 +62,10 @@ class Layout:
     live_brokers: tuple[int, ...] | None = field(default=None, compare=False)
     """The brokers that were running. Like `controller`, it is None unless the file is from kcat."""
     controller: int | None = field(default=None, compare=False)
+    moving: tuple[str, ...] = field(default=(), compare=False)
+    """The names of the partitions that the file marks as being reassigned."""
+    from_kcat: bool = field(default=False, compare=False)
+    """kcat does not mark a reassignment, and lists the old and the new replicas together."""
 
     @property
     def plan_notes(self) -> list[str]:
@@ -80,9 +82,9 @@ def read_layout(path: Path) -> Layout:
 
 def _listing(text: str, path: Path) -> Listing:
     if kcat_output.TEXT.search(text) and not PARTITION.search(text):
-        return kcat_output.parse_kcat_text(text, path)
+        return replace(kcat_output.parse_kcat_text(text, path), from_kcat=True)
     if kcat_output.is_json(text) and not PARTITION.search(text):
-        return kcat_output.parse_kcat_json(text, path)
+        return replace(kcat_output.parse_kcat_json(text, path), from_kcat=True)
     has_json = '"partitions"' in text
     if has_json:
         is_json = text.lstrip().startswith("{") or not PARTITION.search(text)
@@ -118,6 +120,8 @@ def _layout(listing: Listing, path: Path) -> Layout:
         _states(listing),
         listing.live_brokers,
         listing.controller,
+        tuple(one.name for one in listing.partitions if one.adding or one.removing),
+        listing.from_kcat,
     )
 
 

@@ -69,6 +69,7 @@ class Listing:
     """For each kind of thing that a run does not reproduce, its occurrences."""
     live_brokers: tuple[int, ...] | None = None
     controller: int | None = None
+    from_kcat: bool = False
 
     def omit(self, what: str, occurrence: str) -> None:
         self.omitted.setdefault(what, {})[occurrence] = None

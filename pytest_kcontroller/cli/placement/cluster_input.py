@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,8 +12,11 @@ from kcontroller_chaos.campaign.layout import Layout, read_layout
 from pytest_kcontroller.cli.placement.brokers import Racks, combine_brokers, parse_racks
 from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.planner.live_brokers import LiveBrokers, name_brokers
+from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.planner.live_brokers import LiveBrokers
 from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
+
+_MAX_NAMED = 5
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +26,8 @@ class ClusterInput:
     """The brokers that the plan may use."""
     racks: Mapping[int, str]
     live: LiveBrokers
+    unreachable: Collection[int]
+    """The brokers for which kafka-broker-api-versions printed an error."""
     sizes: Sizes
     fixed_bytes: Mapping[int, int]
     """Each broker's bytes outside the layout."""
@@ -48,23 +53,18 @@ def read_cluster(args: argparse.Namespace) -> ClusterInput:
     parsed = parse_racks(args.racks)
     racks = parsed.by_broker
     live = live_brokers(args.layout, layout, parsed)
+    _check_no_moves(args.layout, layout, live)
     if args.selector is not None:  # a broker without a replica is still part of the cluster
         brokers = sorted({*used, *racks})
     # A file lists the whole cluster, which may include brokers that an earlier plan has drained.
     from_files = args.brokers is not None and all(map(os.path.exists, args.racks))
     may_be_empty = racks.keys() if from_files else set[int]().union(*parsed.live_brokers.values())
     rack_notes = _check_racks(racks, brokers, layout.brokers, live, may_be_empty)
-    if silent := sorted(parsed.silent_brokers):
-        rack_notes.append(
-            f"kafka-broker-api-versions printed an error for {name_brokers(silent)}; "
-            "the plan counts every listed broker as live, so export again before you execute it"
-        )
     sizes, fixed_bytes, size_notes = (
         _read_sizes(args.log_dirs, layout.topics, brokers, live) if args.log_dirs else ({}, {}, [])
     )
-    return ClusterInput(
-        layout, brokers, racks, live, sizes, fixed_bytes, [*layout.plan_notes, *rack_notes, *size_notes]
-    )
+    notes = [*layout.plan_notes, *rack_notes, *size_notes]
+    return ClusterInput(layout, brokers, racks, live, parsed.silent_brokers, sizes, fixed_bytes, notes)
 
 
 def live_brokers(path: Path, layout: Layout, racks: Racks) -> LiveBrokers:
@@ -75,6 +75,29 @@ def live_brokers(path: Path, layout: Layout, racks: Racks) -> LiveBrokers:
     if racks.live_brokers:
         lists[" and ".join(racks.live_brokers)] = set[int]().union(*racks.live_brokers.values())
     return LiveBrokers(lists)
+
+
+def _check_no_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:
+    """Raises UsageError if the layout shows a reassignment in progress, which a plan could undo or make permanent."""
+    if layout.moving:
+        what = f"shows reassignments in progress: {abridge(layout.moving, limit=_MAX_NAMED)}"
+        raise UsageError(what, where=str(path), hint="wait until they are complete or cancel them, and export again")
+    if layout.from_kcat and (suspects := list(_find_unmarked_moves(layout, live))):
+        what = (
+            "these partitions have extra replicas, and a live one is out of sync, so they seem to be moving: "
+            f"{abridge(suspects, limit=_MAX_NAMED)}"
+        )
+        hint = "wait and export again, or use the output of kafka-topics --describe, which marks each reassignment"
+        raise UsageError(what, where=str(path), hint=hint)
+
+
+def _find_unmarked_moves(layout: Layout, live: LiveBrokers) -> Iterator[str]:
+    fewest = {topic: min(map(len, partitions)) for topic, partitions in layout.topics.items()}
+    for (topic, number), state in layout.states.items():
+        replicas = layout.topics[topic][number]
+        lagging = {*replicas}.difference(state.isr, live.down(replicas))
+        if lagging and len(replicas) > fewest[topic]:
+            yield f"{topic}-{number}"
 
 
 def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:

@@ -9,7 +9,6 @@ import traceback
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from dataclasses import asdict
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
@@ -57,10 +56,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--seed", type=int, default=0, metavar="N", help="seed of a random strategy (default: 0)")
     text = "timeout of each call of a strategy, or of 1,000 calls of a selector (default: %(default)g)"
     parser.add_argument("--limit-s", type=arguments.seconds, default=LIMIT_S, metavar="S", help=text)
-    text = "write no plan if a choice breaks the plugin's own rule, kcontroller_check, or gets no verdict"
-    parser.add_argument("--strict", action="store_true", help=text)
-    text = "like --strict, and the rule must also hold in the finished layout"
-    parser.add_argument("--strict-layout", action="store_true", help=text)
+    text = "apply the plugin's own rule to the finished layout and Kafka's elections, as by default, or only to its choices"
+    parser.add_argument("--strict-layout", action=argparse.BooleanOptionalAction, default=True, help=text)
+    parser.add_argument("--strict", action="store_true", help=argparse.SUPPRESS)  # only for its error
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
@@ -69,8 +67,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "kcontroller rebalance layout.json --assignment fewest-moves --brokers 1,2 --racks 1=a,2=b -o plan.json",
             "kcontroller rebalance layout.json --selector same-rack --racks 1=a,3=b -o order.json",
         ],
-        statuses="0 a plan was written, 1 the plugin failed or rejected a topic, 2 invalid option or file;\n"
-        "with --strict also: 1 the plan breaks the plugin's own rule, 4 that rule gave no verdict",
+        statuses="0 a plan was written, 1 the plugin failed, rejected a topic, broke its own rule or gave up a rack,\n"
+        "2 invalid option, or invalid or doubtful export, 4 the plugin's own rule gave no verdict",
     )
 
 
@@ -81,7 +79,6 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
 
     _check_options(args)
-    args.strict = args.strict or args.strict_layout
     cluster = read_cluster(args)
     try:
         with redirect_stdout(sys.stderr):  # a plugin's output must not become part of the plan
@@ -92,17 +89,22 @@ def run(args: argparse.Namespace) -> int:
         return ExitCode.VIOLATED
 
     verdict = proposal.verdict
-    if args.strict and verdict is not None and verdict.strict_status != ExitCode.OK:
+    if verdict is not None and verdict.status != ExitCode.OK:
         with tolerant_stdout():
             if args.selector is not None:  # they name the controller, on which the verdict can depend
                 print("\n".join(proposal_lines(proposal, cluster)), file=sys.stderr)
             _report_refusal(args, verdict, proposal.hint, [*cluster.notes, *proposal.notes])
-        return verdict.strict_status
+        return verdict.status
     _write_plan(args, cluster, proposal)
     return ExitCode.OK
 
 
 def _check_options(args: argparse.Namespace) -> None:
+    from pytest_kcontroller.cli.placement.next_commands import check_no_log
+
+    if args.strict:
+        hint = "remove it; if the rule asks for the best choice at the time, pass --no-strict-layout"
+        raise UsageError("the plugin's own rule is always checked", where="--strict", hint=hint)
     if args.assignment is None and args.selector is None:
         raise UsageError("no plugin is chosen", hint="pass --assignment NAME, such as fewest-moves, or --selector NAME")
     if args.selector is not None:
@@ -116,6 +118,8 @@ def _check_options(args: argparse.Namespace) -> None:
     arguments.check_seed(args.seed, "--seed")
     if args.out is not None and os.path.lexists(args.out):  # an executed plan is still needed for --verify
         raise UsageError("already exists", where=str(args.out), hint=OUT_HINT)
+    if args.out is not None:
+        check_no_log(args.out)
 
 
 def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
@@ -129,11 +133,11 @@ def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
     given = PlanInput(
         layout=cluster.layout,
         racks={broker: cluster.racks.get(broker) for broker in cluster.brokers},
+        known_racks=cluster.racks,
         live=cluster.live,
         choice=_choice(args),
         plugins=load_plugins(args.plugin),
         limit_s=scale_timeout(args.limit_s),
-        strict=args.strict,
         strict_layout=args.strict_layout,
         controller=cluster.controller,
         progress=Progress(),
@@ -170,8 +174,8 @@ def _choice(args: argparse.Namespace) -> Choice:
 
 
 def _write_plan(args: argparse.Namespace, cluster: ClusterInput, proposal: Proposal) -> None:
-    """Writes the plan, and prints its summary."""
-    from pytest_kcontroller.cli.placement.next_commands import next_commands
+    """Writes the plan, and prints its summary. Raises UsageError if it is not safe to execute."""
+    from pytest_kcontroller.cli.placement.next_commands import DEFAULT_PLAN, check_no_log, next_commands
     from pytest_kcontroller.cli.placement.summary import plan_text, proposal_lines, summary_lines
     from pytest_kcontroller.planner.execution import Execution
     from pytest_kcontroller.planner.figures import figures_of, plan_of
@@ -179,7 +183,14 @@ def _write_plan(args: argparse.Namespace, cluster: ClusterInput, proposal: Propo
     topics = cluster.layout.topics
     plan = plan_of(topics, proposal.placed)
     figures = figures_of(topics, proposal.placed, proposal.brokers, cluster.racks, cluster.sizes, cluster.fixed_bytes)
-    execution = Execution(cluster.layout, proposal.placed, cluster.racks, cluster.live)
+    execution = Execution(cluster.layout, proposal.placed, cluster.live, cluster.unreachable)
+    execution.check()
+    if figures["replicas_moved"] and not args.racks:
+        hint = "pass the output of kafka-broker-api-versions, also for a cluster without racks"
+        raise UsageError("is required for a plan that moves replicas", where="--racks", hint=hint)
+    if plan["partitions"] and args.out is None and not args.json:
+        check_no_log(DEFAULT_PLAN)
+
     notes = [*cluster.notes, *proposal.notes, *execution.notes()]
     notes += _notes_on_options(args, cluster, is_empty=not plan["partitions"])
     lines = [
@@ -192,8 +203,6 @@ def _write_plan(args: argparse.Namespace, cluster: ClusterInput, proposal: Propo
         lines.append(f"wrote {args.out}")
     if plan["partitions"]:
         lines += next_commands(args.out, execution, figures["drained"])
-    if proposal.verdict is not None:
-        lines += proposal.verdict.lines()
 
     with nullcontext() if args.out is None else tolerant_stdout():  # without --out, stdout has the only copy
         if args.json:
@@ -208,18 +217,14 @@ def _write_plan(args: argparse.Namespace, cluster: ClusterInput, proposal: Propo
 
 
 def _notes_on_options(args: argparse.Namespace, cluster: ClusterInput, *, is_empty: bool) -> Iterator[str]:
-    from pytest_kcontroller.cli.placement.next_commands import log_of
-
     if is_empty:
         yield "the plan is empty: there is nothing to execute"
-    elif os.path.lexists(log := log_of(args.out or Path("plan.json"))):
-        yield f"{log} exists, so it would give the rollback of an earlier plan; choose a new name with -o"
     if args.selector is not None and not cluster.layout.states:
         yield (
             "the layout has no leaders; if a partition outside the plan is not led by its first replica, "
             "run a preferred election with --all-topic-partitions"
         )
-    if not args.racks and (args.selector is not None or not is_empty):
+    if not args.racks and args.selector is not None:
         yield "racks were not considered; if the brokers have racks, pass --racks"
 
 
@@ -241,6 +246,7 @@ def _report_failure(args: argparse.Namespace, error: StrategyFailedError | Selec
 
 def _report_refusal(args: argparse.Namespace, verdict: PlanVerdict, hint: str, notes: Sequence[str]) -> None:
     error = "\n".join(verdict.lines())
+    error += "\n  -> correct the plugin or its options, or its method kcontroller_check"
     if hint:
         error += f"\n  -> {hint}"
     for note in notes:
@@ -248,4 +254,4 @@ def _report_refusal(args: argparse.Namespace, verdict: PlanVerdict, hint: str, n
     print(f"no plan was written: {error}", file=sys.stderr)
     if args.json:
         results = {"error": error, "notes": notes, "plan": None, "own_rule": asdict(verdict)}
-        print_json({**_header(verdict.strict_status), **results})
+        print_json({**_header(verdict.status), **results})

@@ -118,6 +118,7 @@ def complete_empty_move(cluster, operator):
 
 def test_a_demotion_after_a_drain_leaves_the_drained_broker_empty(cluster, operator):
     start_slow_drain(cluster, operator)
+    assert "shows reassignments in progress" in operator.plan(DEMOTE, "order.json", status=2)
     operator.run(commands(THROTTLED)[2])  # raises the throttle
     operator.finish("plan.json", THROTTLED)
     operator.count_drained_replicas(expected=0)
@@ -161,8 +162,12 @@ def test_a_dead_broker_is_drained_without_a_throttle(cluster, operator):
     cluster.wait_until_converged()
     reject = "Unknown broker id 1006"
 
-    summary = operator.plan(f"{DEMOTE} --racks {DRAINED}=b", "order.json")  # the export lacks a dead broker's rack
-    assert "down" in summary and "--execute" not in summary and printed_commands(summary) == []
+    with_rack = f"{DEMOTE} --racks {DRAINED}=b"  # the export lacks a dead broker's rack
+    refusal = operator.plan(with_rack, "order.json", status=2)
+    assert f"broker {DRAINED} is down" in refusal and printed_commands(refusal) == []
+    assert not (operator.directory / "order.json").exists()
+    by_hand = {"version": 1, "partitions": [{"topic": "orders", "partition": 0, "replicas": [DRAINED, 1001]}]}
+    (operator.directory / "order.json").write_text(json.dumps(by_hand))
     assert reject in operator.run(commands(UNTHROTTLED, "order.json")[0], status=1)
     assert replicas(cluster) == ORDERS
 
@@ -243,6 +248,8 @@ def test_a_plan_is_executed_in_parts(cluster, operator):
         operator.execute(part, THROTTLED)
         operator.finish(part, THROTTLED)
         operator.count_drained_replicas(expected=left)
+    (operator.directory / "plan-1.json").unlink()
+    assert "plan-1.json.part.log: already exists" in operator.run(DRAIN.replace("fewest.json", "plan-1.json"), status=2)
     assert "the plan is empty" in operator.plan(DRAIN, "plan-3.json")
     assert_drained(cluster)
 

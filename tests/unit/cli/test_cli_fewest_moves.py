@@ -93,7 +93,7 @@ def test_replicas_of_a_drained_broker_move(capsys, layout):
 
 
 def test_another_kind_of_strategy_cannot_keep_replicas(capsys, layout):
-    rebalance(capsys, layout, "--assignment", "striped")
+    rebalance(capsys, layout, "--assignment", "fewest-moves")
 
     assert main(["rebalance", "layout.json", "--assignment", "striped", "--keep-replicas"]) == 2
     assert "is no RankingStrategy" in capsys.readouterr().err

@@ -8,7 +8,7 @@ import pytest
 from kcontroller_plugins import RankingStrategy
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.hookspecs import hookimpl
-from tests.tools.planned_layouts import planned, rebalance
+from tests.tools.planned_layouts import planned, rebalance, without_racks
 
 LAYOUT = {("loose", 0): [4], ("loose", 1): [1], ("orders", 0): [4, 1], ("orders", 1): [2, 3]}
 DRAIN = ["--assignment", "fewest-moves", "--brokers", "1-3"]
@@ -33,7 +33,7 @@ def kcontroller_assignment_strategies():
 @pytest.fixture(autouse=True)
 def _directory(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    Path("live.txt").write_text("".join(f"host:9092 (id: {broker} rack: null) -> (\n)\n" for broker in (1, 2, 3)))
+    without_racks([1, 2, 3])
 
 
 def export(layout, *, no_leader="none"):
@@ -90,7 +90,11 @@ def test_a_live_replica_out_of_sync_stays_too(capsys):
     assert "keep the data of brokers 1, 4," in note_of(document)
 
 
-@pytest.mark.parametrize(("options", "stays"), [(["--racks", "live.txt"], True), ([], False)], ids=["down", "unknown"])
+@pytest.mark.parametrize(
+    ("options", "stays"),
+    [(["--racks", "live.txt"], True), (["--racks", "1=a,2=b,3=c"], False)],
+    ids=["down", "unknown"],
+)
 def test_without_leaders_only_a_partition_whose_replicas_are_all_down_stays(capsys, options, stays):
     document = rebalance(capsys, LAYOUT, *DRAIN, *options)
 
@@ -106,11 +110,11 @@ def test_a_listed_leader_counts_although_its_broker_is_down(capsys):
     assert plan(capsys, *DRAIN)["replicas_moved"] == 1
 
 
-@pytest.mark.parametrize("flags", [[], ["--strict"], ["--strict-layout"]])
+@pytest.mark.parametrize("flags", [[], ["--no-strict-layout"]])
 def test_the_own_rule_gives_no_new_refusal(capsys, flags):
     export(LAYOUT)
 
     document = plan(capsys, "--assignment", "avoids-four", "--keep-replicas", *flags)
 
     assert planned(LAYOUT, document)["loose", 0] == [4]
-    assert note_of(document).endswith("checked with these moves included") == bool(flags)
+    assert note_of(document).endswith("checked with these moves included")

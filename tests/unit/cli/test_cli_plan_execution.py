@@ -12,7 +12,6 @@ from kcontroller_plugins import RankingSelector, RankingStrategy
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.hookspecs import hookimpl
 from tests.tools.plan_page import printed_commands
-from tests.tools.planned_layouts import planned, random_layout, rebalance
 
 REPLICAS = [(1, 3, 2), (3, 2, 4), (2, 4, 1), (4, 1, 3)]
 RACKS = {1: "a", 2: "a", 3: "b", 4: "b"}
@@ -82,7 +81,9 @@ def summary(capsys, *options, status=0):
     return capsys.readouterr().err
 
 
-@pytest.mark.parametrize("files", [["kcat.txt"], ["topics.txt", "--racks", "racks.txt"]], ids=["kcat", "api-versions"])
+@pytest.mark.parametrize(
+    "files", [["kcat.txt", *TYPED_RACKS], ["topics.txt", "--racks", "racks.txt"]], ids=["kcat", "api-versions"]
+)
 @pytest.mark.parametrize("racks", [RACKS, {}], ids=["racks", "no racks"])
 def test_only_the_drain_of_a_dead_broker_has_no_throttle(capsys, files, racks):
     export(racks=racks)
@@ -94,7 +95,7 @@ def test_only_the_drain_of_a_dead_broker_has_no_throttle(capsys, files, racks):
     assert "--execute >> plan.json.log" in dead and "--verify --preserve-throttles" in dead
     assert "broker 2 is down" in dead and "copying is unlimited" in dead
     assert dead.endswith("must show no replica on broker 2\n")
-    assert ("racks were not considered" in dead) == ("--racks" not in files)
+    assert "Kafka 2.6 or later" in dead
 
 
 def test_typed_racks_do_not_show_that_a_broker_is_down(capsys):
@@ -106,16 +107,14 @@ def test_typed_racks_do_not_show_that_a_broker_is_down(capsys):
     assert "--throttle" in text and "down" not in text
 
 
-def test_a_plan_that_names_a_dead_broker_is_written_without_commands(capsys):
+def test_a_plan_that_names_a_dead_broker_is_refused(capsys):
     export(live=(1, 3, 4))
     selector = ["topics.txt", "--selector", "same-rack", "--racks", "racks.txt"]
 
     assert "without a rack: [2] (broker 2 is down" in summary(capsys, *selector, status=2)
-    assert main(["rebalance", *selector, "--racks", "2=a", "-o", "plan.json"]) == 0
-    text = capsys.readouterr().out
-    assert "Kafka rejects the whole plan" in text and "broker 2 is down, according to racks.txt" in text
-    assert "--execute" not in text
-    assert json.loads(Path("plan.json").read_text())["partitions"]
+    text = summary(capsys, *selector, "--racks", "2=a", "-o", "plan.json", status=2)
+    assert "Kafka would reject the plan" in text and "broker 2 is down, according to racks.txt" in text
+    assert not Path("plan.json").exists()
 
 
 @pytest.mark.parametrize(
@@ -134,27 +133,44 @@ def test_a_list_of_brokers_from_another_time_gets_a_note(capsys, in_layout, in_r
     assert note in summary(capsys, "topics.txt", "--racks", "older.txt", *DRAIN)
 
 
-def test_a_broker_that_did_not_answer_is_named_and_changes_no_plan(capsys):
+@pytest.mark.parametrize(("broker", "status"), [(3, 2), (2, 0)], ids=["target", "drained"])
+def test_a_broker_that_did_not_answer_can_only_be_drained(capsys, broker, status):
     export()
-    options = ["rebalance", "topics.txt", "--racks", "racks.txt", *DRAIN]
-    assert main(options) == 0
-    healthy = capsys.readouterr()
-    racks = Path("racks.txt").read_text()
+    entry = f"(id: {broker} rack: {RACKS[broker]}) -> "
     error = "ERROR: org.apache.kafka.common.errors.DisconnectException"
-    Path("racks.txt").write_text(racks.replace("(id: 3 rack: b) -> (\n)", f"(id: 3 rack: b) -> {error}"))
+    Path("racks.txt").write_text(Path("racks.txt").read_text().replace(f"{entry}(\n)", entry + error))
 
-    assert main(options) == 0
+    text = summary(capsys, "topics.txt", "--racks", "racks.txt", *DRAIN, status=status)
 
-    silent = capsys.readouterr()
-    assert silent.out == healthy.out
-    assert "printed an error for broker 3;" in silent.err and "export again" in silent.err
-    assert "error" not in healthy.err
+    assert f"broker {broker}" in text and "printed an error" in text and "export again" in text
+
+
+@pytest.mark.parametrize(
+    ("replicas", "isr", "live", "status"),
+    [
+        ("1,3,2,4", "1,3,2", (1, 2, 3, 4), 2),
+        ("1,3,2,4", "1,3,2,4", (1, 2, 3, 4), 0),
+        ("1,3,2,4", "1,3,4", (1, 3, 4), 0),
+        ("1,3,2", "1,3", (1, 2, 3, 4), 0),
+    ],
+    ids=["moving", "in sync", "dead", "lagging"],
+)
+def test_kcat_shows_a_move_as_extra_replicas_with_a_live_one_out_of_sync(capsys, replicas, isr, live, status):
+    export(live=(*live, 5), racks={})
+    lines = Path("kcat.txt").read_text().splitlines()
+    lines[-4] = f"    partition 0, leader 1, replicas: {replicas}, isrs: {isr}"
+    Path("kcat.txt").write_text("\n".join(lines))
+    drain = ["--assignment", "fewest-moves", "--brokers", "1,3,4,5", "--racks", "racks.txt"]
+
+    text = summary(capsys, "kcat.txt", *drain, status=status)
+
+    assert ("seem to be moving: orders-0" in text) == bool(status)
 
 
 @pytest.mark.parametrize("status", [0, 1])
 def test_the_execute_command_keeps_kafkas_status_and_shows_its_error(capsys, status):
     export()
-    execute = printed_commands(summary(capsys, "topics.txt", *DRAIN))[0]
+    execute = printed_commands(summary(capsys, "topics.txt", *TYPED_RACKS, *DRAIN))[0]
     stand_in = execute.replace("kafka-reassign-partitions.sh", f"sh -c 'echo the response; exit {status}' --")
 
     done = subprocess.run(["sh", "-c", stand_in], capture_output=True, text=True)
@@ -180,7 +196,7 @@ def test_plugins_check_says_why_a_dead_broker_has_no_rack(capsys):
 def test_a_mistyped_new_broker_is_down(capsys):
     export()
 
-    text = summary(capsys, "kcat.txt", "--assignment", "fewest-moves", "--brokers", "1,3,4,55")
+    text = summary(capsys, "kcat.txt", "--assignment", "fewest-moves", "--brokers", "1,3,4,55", status=2)
 
     assert "broker 55 is down" in text and "--execute" not in text
 
@@ -190,7 +206,9 @@ def test_a_dead_broker_outside_the_plan_keeps_the_throttle(capsys):
     spare = '\n  topic "spare" with 1 partitions:\n    partition 0, leader -1, replicas: 9, isrs: 9\n'
     Path("kcat.txt").write_text(Path("kcat.txt").read_text() + spare)
 
-    text = summary(capsys, "kcat.txt", "--assignment", "only-spare-on-nine", "--keep-replicas", "--brokers", "1,3,4,9")
+    options = ["--assignment", "only-spare-on-nine", "--keep-replicas", "--brokers", "1,3,4,9"]
+
+    text = summary(capsys, "kcat.txt", *options, *TYPED_RACKS, "--racks", "9=a")
 
     assert "note: broker 9 is down" in text and "--execute --throttle" in text
 
@@ -200,7 +218,6 @@ def test_a_dead_broker_outside_the_plan_keeps_the_throttle(capsys):
     [
         (["kcat.txt"], (1, 2, 3, 4), 3),
         (["topics.txt"], (1, 2, 3, 4), 1),
-        (["topics.txt", "--racks", "racks.txt"], (2, 3, 4), 2),
     ],
 )
 def test_a_selector_gets_kcats_controller_or_the_lowest_live_id(capsys, files, live, controller):
@@ -213,6 +230,17 @@ def test_a_selector_gets_kcats_controller_or_the_lowest_live_id(capsys, files, l
     document = json.loads(capsys.readouterr().out)
     assert document["controller"] == controller
     assert [row["id"] for row in document["after"]["brokers"] if not row["leaders"]] == [controller]
+
+
+def test_the_assumed_controller_is_not_down(capsys):
+    export(live=(2, 3, 4))
+    Path("topics.txt").write_text(
+        "Topic: a Partition: 0 Leader: 2 Replicas: 2,3 Isr: 2,3\nTopic: b Partition: 0 Leader: 4 Replicas: 4,1 Isr: 4\n"
+    )
+
+    text = summary(capsys, "topics.txt", "--racks", "racks.txt", *TYPED_RACKS, "--selector", "spare-controller")
+
+    assert "assumed controller: broker 2," in text
 
 
 def test_notes_count_the_leaders_that_the_plan_does_not_announce(capsys):
@@ -234,29 +262,26 @@ def test_notes_count_the_leaders_that_the_plan_does_not_announce(capsys):
     assert "the election also moves" not in summary(capsys, "topics.txt", "--selector", "spare-controller")
 
 
-def test_the_log_of_an_earlier_plan_gets_a_note(capsys):
+@pytest.mark.parametrize(
+    ("out", "log", "status"),
+    [
+        ("plan.json", "plan.json.log", 2),
+        ("plan.json", "plan.json.part.log", 2),
+        ("plan[1].json", "plan[1].json.rollback.log", 2),
+        (None, "plan.json.log", 2),
+        ("plan[1].json", "plan1.json.log", 0),
+        ("plan.json", "plan.json.old", 0),
+        ("next.json", "plan.json.log", 0),
+    ],
+)
+def test_a_name_with_the_log_of_an_earlier_plan_is_refused(capsys, out, log, status):
     export()
-    assert "earlier plan" not in summary(capsys, "topics.txt", *DRAIN)
+    Path(log).touch()
 
-    Path("plan.json.log").touch()
+    text = summary(capsys, "topics.txt", *TYPED_RACKS, *DRAIN, *(["-o", out] if out else []), status=status)
 
-    assert "plan.json.log exists" in summary(capsys, "topics.txt", *DRAIN)
-
-
-def test_a_note_counts_the_partitions_that_lose_a_rack(capsys):
-    counts = []
-    for seed in range(15):
-        layout, racks = random_layout(seed)
-        brokers = ",".join(map(str, racks))
-
-        document = rebalance(capsys, layout, "--assignment", "striped", "--brokers", brokers, racks=racks)
-
-        after = planned(layout, document)
-        count = sum(len({*map(racks.get, after[key])}) < len({*map(racks.get, layout[key])}) for key in layout)
-        noted = [note.split(",")[0] for note in document["notes"] if "fewer racks" in note]
-        assert noted == [f"partitions that end in fewer racks than today: {count}"] * bool(count)
-        counts.append(count)
-    assert min(counts) == 0 < max(counts)
+    assert (f"{log}: already exists" in text) == bool(status)
+    assert Path(out or "plan.json").exists() == (status == 0)
 
 
 def test_a_terminal_shows_the_progress_of_a_long_plan(monkeypatch):

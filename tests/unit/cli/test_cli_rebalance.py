@@ -18,6 +18,7 @@ from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.plugin.rebalancing import rebalance
 from pytest_kcontroller.testing.builders import seeded_draw
 from tests.tools import schemas
+from tests.tools.planned_layouts import without_racks
 
 Capture = pytest.CaptureFixture[str]
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
@@ -139,7 +140,7 @@ def log_dirs(name: str, brokers: dict[int, dict[str, int]]) -> str:
 @pytest.mark.parametrize(("full", "target"), [(1, 3), (3, 1)])
 def test_a_drain_avoids_the_broker_that_other_topics_fill(full: int, target: int, capsys: Capture) -> None:
     sizes = log_dirs("sizes.json", {1: {}, 2: {"my-orders-1": 100}, 3: {}, full: {"other-0": 900}})
-    assert run("--brokers", "1-3", sizes) == 0
+    assert run("--brokers", "1-3", without_racks(range(1, 5)), sizes) == 0
     assert set(json.loads(capsys.readouterr().out)["partitions"][0]["replicas"]) == {2, target}
 
 
@@ -161,7 +162,7 @@ def test_a_replica_that_the_layout_lacks_is_noted(broker: int, noted: bool, caps
 
 def test_a_drained_broker_keeps_its_fixed_load(capsys: Capture) -> None:
     sizes = log_dirs("sizes.json", {4: {"my-orders-1": 100, "other-0": 900}, 9: {"other-1": 0}})
-    assert run("--brokers", "1-3", sizes) == 0
+    assert run("--brokers", "1-3", without_racks(range(1, 5)), sizes) == 0
     err = capsys.readouterr().err
     assert "1000 B -> 900 B" in err and "but keep partitions outside the layout: [4, 9]" in err
 
@@ -177,16 +178,27 @@ def test_a_drained_broker_keeps_its_fixed_load(capsys: Capture) -> None:
 def test_a_broker_with_fixed_load_is_not_empty(
     hosted: dict[str, int], strategy: str, filled: bool, capsys: Capture
 ) -> None:
-    assert run("--brokers", "1-5", log_dirs("sizes.json", {1: {"my-orders-0": 1}, 5: hosted}), strategy=strategy) == 0
+    sizes = log_dirs("sizes.json", {1: {"my-orders-0": 1}, 5: hosted})
+    assert run("--brokers", "1-5", without_racks(range(1, 6)), sizes, strategy=strategy) == 0
     out, err = capsys.readouterr()
     assert bool(json.loads(out)["partitions"]) == filled
     assert ("are not empty, because they hold partitions outside the layout: [5]" in err) == bool(hosted)
 
 
-def test_a_drain_without_racks_has_a_note(capsys: Capture) -> None:
-    assert run("--brokers", "1,2,3", "--log-dirs", "dirs.txt", "-o", "plan.json") == 0
-    out = capsys.readouterr().out
-    assert "moves 1 replica (2.0 KiB)" in out and "note: racks were not considered" in out
+def test_a_drain_needs_the_option_racks_also_without_racks(capsys: Capture) -> None:
+    drain = ["--brokers", "1,2,3", "--log-dirs", "dirs.txt", "-o", "plan.json"]
+    assert run(*drain) == 2
+    assert "--racks: is required" in capsys.readouterr().err and not Path("plan.json").exists()
+    assert run(*drain, without_racks(range(1, 5))) == 0
+    assert "moves 1 replica (2.0 KiB)" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("adding", "removing"), [("1", "4"), ("1", ""), ("", "4")])
+def test_a_reassignment_in_progress_gives_no_plan(adding: str, removing: str, capsys: Capture) -> None:
+    fields = f"Leader: 2 Replicas: 1,2,4 Isr: 2,4 Adding Replicas: {adding} Removing Replicas: {removing}"
+    Path("layout.txt").write_text(f"Topic: t Partition: 0 {fields}\n{LAYOUT}")
+    assert run(*DRAIN, "-o", "plan.json") == 2
+    assert "shows reassignments in progress: t-0" in capsys.readouterr().err and not Path("plan.json").exists()
 
 
 @pytest.mark.parametrize(
@@ -194,10 +206,6 @@ def test_a_drain_without_racks_has_a_note(capsys: Capture) -> None:
     [
         ("Leader: 1 Replicas: 1,2 Isr: 1,2", []),
         ("Leader: 2 Replicas: 1,2 Isr: 1,2", ["first replica does not lead"]),
-        (
-            "Leader: 4 Replicas: 1,2,4 Isr: 2,4 Adding Replicas: 1 Removing Replicas: 4",
-            ["in progress", "does not lead"],
-        ),
         ("Leader: none Replicas: 1,2 Isr: 1", ["no leader", "out of sync"]),
         ("Leader: 1 Replicas: 1,2 Isr: 1,2 MarkedForDeletion: true", ["being deleted"]),
         ("Leader: 1 Replicas: 1,2 Isr: 1,2 Tier: hot", ["unknown fields are ignored: Tier"]),
@@ -225,7 +233,8 @@ def test_an_empty_plan_is_valid_json_despite_a_plugin_that_prints(capsys: Captur
 
 
 def test_the_seed_determines_a_random_plan(capsys: Capture) -> None:
-    plans = [(run("--seed", seed, strategy="striped"), capsys.readouterr().out) for seed in "1123"]
+    racks = without_racks(range(1, 5))
+    plans = [(run(racks, "--seed", seed, strategy="striped"), capsys.readouterr().out) for seed in "1123"]
     assert plans[0] == plans[1] and len(set(plans)) > 1
 
 

@@ -128,7 +128,7 @@ def test_the_counts_are_right_in_random_layouts(capsys, selector, rank, always_a
     for seed in range(layouts):
         layout, racks = random_layout(seed)
 
-        document = plan(capsys, selector, layout=layout, racks=racks)
+        document = plan(capsys, selector, "--no-strict-layout", layout=layout, racks=racks)
 
         after = planned(layout, document)
         assert all(sorted(after[partition]) == sorted(layout[partition]) for partition in layout), seed
@@ -170,14 +170,6 @@ def test_a_reason_that_the_selector_does_not_declare_follows_kafkas_rule(capsys)
     assert rows["shutdown"]["elections"] == rows["shutdown"]["same"] == 3
 
 
-def test_strict_says_when_the_rule_saw_no_election(capsys):
-    def notes(layout):
-        return " ".join(plan(capsys, "highest-offline", "--strict", layout=layout)["notes"])
-
-    assert "--strict checked nothing" in notes({("logs", 0): [1]})
-    assert "--strict checked nothing" not in notes(LAYOUT)
-
-
 def test_an_empty_plan_still_mentions_the_preferred_election(capsys):
     document = plan(capsys, "highest", layout={("orders", 0): [3, 2, 1]})
 
@@ -202,15 +194,16 @@ def test_the_summary_shows_a_difference_the_controller_and_the_next_commands(cap
     assert example in capsys.readouterr().err
 
 
-def test_strict_refuses_an_order_with_which_kafka_breaks_the_selectors_rule(capsys):
+def test_an_order_with_which_kafka_breaks_the_selectors_rule_is_refused(capsys):
     layout = {("orders", number): [1, 2, 3, 4] for number in range(4)}
     racks = {1: "a", 2: "a", 3: "b", 4: "b"}
 
-    lenient = plan(capsys, "fewest-leaders", layout=layout, racks=racks)
-    strict = plan(capsys, "fewest-leaders", "--strict", "-o", "plan.json", layout=layout, racks=racks)
+    lenient = plan(capsys, "fewest-leaders", "--no-strict-layout", layout=layout, racks=racks)
+    strict = plan(capsys, "fewest-leaders", "-o", "plan.json", layout=layout, racks=racks)
 
     assert lenient["status"] == 0
-    assert len(lenient["own_rule"]["breaches"]) == len(strict["own_rule"]["breaches"]) > 0
+    assert lenient["own_rule"]["breaches"] == []
+    assert "--no-strict-layout" in strict["error"]
     assert strict["status"] == 1
     assert "Kafka's choice when" in strict["error"] and "not the fewest" in strict["error"]
     assert not Path("plan.json").exists()
@@ -220,19 +213,18 @@ def test_strict_refuses_an_order_with_which_kafka_breaks_the_selectors_rule(caps
 def test_strict_layout_checks_the_preferred_election_on_the_finished_order(capsys, topic, is_decided_first):
     layout = {("orders", 0): [1, 2], (topic, 0): [1, 2]}
 
-    enforced = plan(capsys, "together", "--strict-layout", layout=layout)
-    noted = plan(capsys, "together", "--strict", layout=layout)
+    enforced = plan(capsys, "together", layout=layout)
+    lenient = plan(capsys, "together", "--no-strict-layout", layout=layout)
 
-    after = planned(layout, noted)
+    after = planned(layout, lenient)
     assert (after["orders", 0] != after[topic, 0]) == is_decided_first
     assert enforced["status"] == (1 if is_decided_first else 0)
     assert ("in a preferred election: different leaders" in enforced.get("error", "")) == is_decided_first
-    assert any("--strict-layout" in note for note in noted["notes"]) == is_decided_first
 
 
 @pytest.mark.parametrize(("selector", "status"), [("highest", 0), ("highest:does=typo", 4), ("highest:does=raise", 1)])
-def test_strict_writes_a_plan_only_if_the_rule_held(capsys, selector, status):
-    assert plan(capsys, selector, "--strict", "-o", "plan.json")["status"] == status
+def test_a_plan_is_written_only_if_the_rule_held(capsys, selector, status):
+    assert plan(capsys, selector, "-o", "plan.json")["status"] == status
     assert Path("plan.json").exists() == (status == 0)
 
 

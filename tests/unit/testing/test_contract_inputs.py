@@ -14,6 +14,7 @@ from pytest_kcontroller.testing.names import NO_NAMES
 from pytest_kcontroller.testing.rules import sampled_cases
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
+from tests.tools.planned_layouts import without_racks
 from tests.unit.testing import input_features
 from tests.unit.testing.input_features import LOG, Planner, Selector, Strategy, features
 
@@ -86,7 +87,8 @@ def test_the_contract_has_the_features_of_rebalance(strategy):
     listed = {broker: [{"partition": tp, "size": size} for tp, size in SIZES[broker].items()] for broker in SIZES}
     brokers = [{"broker": broker, "logDirs": [{"logDir": "/d", "partitions": listed[broker]}]} for broker in SIZES]
     Path("sizes.json").write_text(json.dumps({"version": 1, "brokers": brokers}))
-    for options in ("", "--brokers 2-4 --racks 2=a,3=a,4=b", "--brokers 1-5 --log-dirs sizes.json"):
+    live = without_racks(range(1, 6))
+    for options in (live, "--brokers 2-4 --racks 1=a,2=a,3=a,4=b", f"--brokers 1-5 --log-dirs sizes.json {live}"):
         assert main(["rebalance", "layout.json", "--assignment", strategy.name, *options.split(), *PLUGIN]) == 0
     assert not sorted(recorded() - in_contract(StrategyRules(), strategy()))
 

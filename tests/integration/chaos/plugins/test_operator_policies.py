@@ -159,7 +159,8 @@ def test_rebalance_supplies_the_configs_of_a_layout(project, capsys):
     Path("plain.json").write_text(json.dumps({"partitions": [{"topic": "a", "partition": 0, "replicas": [1]}]}))
     results = []
     for layout in ("described.txt", "plain.json"):
-        assert main(["rebalance", layout, "--assignment=compacted-last", "--brokers=1,2", "--json", *PLUGIN]) == 0
+        options = ["--assignment=compacted-last", "--brokers=1,2", "--racks=1=a,2=a", "--json"]
+        assert main(["rebalance", layout, *options, *PLUGIN]) == 0
         result = json.loads(capsys.readouterr().out)
         moves = [moved["replicas"] for moved in result["plan"]["partitions"]]
         results.append((moves, any("an empty `config`" in note for note in result["notes"])))
