@@ -80,10 +80,16 @@ def _history_files(run: Path) -> dict[str, bytes]:
 def _changes(old: Mapping[str, Any], new: Mapping[str, Any]) -> list[str]:
     if old.get("schema") != new.get("schema"):
         return ["the version of kcontroller"]  # the other keys are not comparable
-    changes = [text for key, text in _INPUTS.items() if old.get(key) != new.get(key)]
+    changes = [text for key, text in _INPUTS.items() if _input(old, key) != _input(new, key)]
     if old.get("commit") and new.get("commit") and old["commit"] != new["commit"]:
         changes.append("the git commit")
     return changes
+
+
+def _input(run: Mapping[str, Any], key: str) -> object:
+    """Leaves out the campaign's `named`, which also depends on the chosen plugins."""
+    value = run.get(key)
+    return {**value, "named": None} if key == "campaign" and isinstance(value, dict) else value
 
 
 def _leader_difference(old: History, new: History, old_run: Mapping[str, Any], new_run: Mapping[str, Any]) -> str:

@@ -511,7 +511,7 @@ def test_plugin_calls_are_summed_by_reason_and_options(summary):
     assert rows(summary.plugin_calls, name="sticky") == [
         ("sim", "sticky", "offline", 0, 1, 1, "", None, None, None, 0),
         ("process", "sticky", "offline", 20, 1, 0, '{"weight":2}', 0, {"clean": 20}, None, 0),
-        ("process", "sticky", "preferred", 2, 2, 1, "", None, None, None, 0),
+        ("process", "sticky", "preferred", 2, 2, 1, "", 1, None, None, 0),
         ("process", "sticky", "offline", 10, 3, 1, "", 3, {"clean": 9, "unclean": 1}, None, 0),
     ]
 

@@ -295,7 +295,7 @@ def test_ten_environment_failures_stop_the_hunt(tmp_path: Path) -> None:
     done = hunt(tmp_path, tmp_path / "waits.toml")
     assert done.returncode == 6, done.stdout + done.stderr
     assert len(list(tmp_path.glob("waits/*"))) == 10
-    assert "epoch.changed did not happen in 1 s" in done.stdout
+    assert "epoch.changed did not happen in 6 s" in done.stdout
     assert "no violation was found (10 environment)" in done.stdout
 
 

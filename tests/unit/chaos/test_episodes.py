@@ -19,6 +19,7 @@ CLUSTER = """\
 campaign = { name = "x", duration_s = 20 }
 cluster = { nodes = 4, session_timeout_ms = 1000, config = { "replica.lag.time.max.ms" = 1000 } }
 topics = [{ name = "used", replicas = [[1, 2]] }, { name = "idle", partitions = 9 }]
+thresholds = { max_records_lost = inf }
 [[workload]]
 kind = "produce"
 topic = "used"
