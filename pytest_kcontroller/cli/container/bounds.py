@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
+from packaging.markers import UndefinedComparison
 from packaging.requirements import InvalidRequirement, Requirement
 from packaging.specifiers import SpecifierSet
 from packaging.version import InvalidVersion, Version
@@ -13,6 +14,9 @@ from pytest_kcontroller.cli.container.layer import PIN
 from pytest_kcontroller.cli.container.requirements import name_in_index, of_extras
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
+
+_CONTAINER = {"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux"}
+"""The values for markers. The default image has this machine's version of Python."""
 
 
 def check_own_bounds(own: Sequence[str], *layers: Sequence[str]) -> None:
@@ -43,10 +47,14 @@ def check_own_bounds(own: Sequence[str], *layers: Sequence[str]) -> None:
 def _conflicts(line: str, own: str) -> bool:
     bounds = Requirement(own).specifier
     try:
-        wanted = Requirement(line).specifier
+        requirement = Requirement(line)
+        wanted = requirement.specifier
         versions = list(_border_versions(wanted, bounds))
-    except (InvalidRequirement, InvalidVersion):
+        applies = requirement.marker is None or requirement.marker.evaluate(_CONTAINER)
+    except (InvalidRequirement, InvalidVersion, UndefinedComparison):
         return False  # pip expands or rejects the line
+    if not applies:
+        return False
     both = wanted & bounds
     return bool(both) and not any(both.contains(version, prereleases=True) for version in versions)
 

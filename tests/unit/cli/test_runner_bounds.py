@@ -33,6 +33,8 @@ OTHERS = [
     "pytest===ours",
     "pytest @ https://example.invalid/pytest.whl",
     "pytest-cov==1",
+    "pytest==7.4.4; python_version < '3.8'",
+    "pytest==7.4.4; sys_platform == 'darwin'",
 ]
 
 
