@@ -12,7 +12,9 @@ from pytest_kcontroller.cli.container.layer import PUBLIC_INDEX
 
 _INDEX_TABLES = ("tool.uv.index", "tool.poetry.source", "tool.pdm.source", "tool.rye.sources")
 _UV_URLS = ("index-url", "extra-index-url", "find-links")
-_INDEX_OPTION = re.compile(r"(?:^|\s)(-i|--index-url|--extra-index-url)[ =]*(\S+)")
+_SOURCE_OPTION = re.compile(r"(?:^|\s)(-i|-f|--(?:index|extra|find)[a-z-]*)[ =]*(\S+)")
+"""pip also accepts the start of an option's name, such as `--extra-index`."""
+_NAMED_URL = re.compile(r"(?:-e\s+)?([\w.-]+)\s*(?:\[.*?\])?\s*@")
 
 
 def value_at(table: Any, path: str) -> Any:
@@ -36,6 +38,19 @@ def mapped_names(tables: Mapping[str, Any]) -> list[str]:
             names.append(canonicalize_name(name))
     project = canonicalize_name(value_at(tables, "project.name") or "")
     return [name for name in names if name != project]
+
+
+def replaced_names(tables: Mapping[str, Any]) -> Iterator[str]:
+    """Yields the packages to which a list that the runner does not install gives a URL, as `-e NAME @ file:///...` does."""
+    lists = [
+        *value_at(tables, "dependency-groups").values(),
+        *value_at(tables, "tool.pdm.dev-dependencies").values(),
+        value_at(tables, "tool.uv.override-dependencies"),
+    ]
+    for lines in lists:
+        for line in lines:
+            if isinstance(line, str) and (named := _NAMED_URL.match(line)):
+                yield canonicalize_name(named[1])
 
 
 def _is_private_choice(choice: Any, public_indexes: Sequence[str]) -> bool:
@@ -75,9 +90,8 @@ def index_options(listed: Sequence[str], *, covers_project: bool) -> Iterator[st
 
     `covers_project` is whether the files list all dependencies of the project. Others are installed without their options.
     """
-    for line in listed:
-        if not line.startswith("-"):
-            continue
-        for option, url in _INDEX_OPTION.findall(line):
-            if not PUBLIC_INDEX.search(url) and (option == "--extra-index-url" or not covers_project):
-                yield option
+    sources = [source for line in listed if line.startswith("-") for source in _SOURCE_OPTION.findall(line)]
+    own = [option for option, url in sources if not PUBLIC_INDEX.search(url)]
+    replaces_public = len(own) == len(sources) and any(option.startswith(("-i", "--index")) for option in own)
+    if not covers_project or not (replaces_public or "--no-index" in listed):
+        yield from own

@@ -19,7 +19,13 @@ from packaging.utils import canonicalize_name
 
 from pytest_kcontroller.cli.container.entry import Kind
 from pytest_kcontroller.cli.container.layer import PIN
-from pytest_kcontroller.cli.container.private_sources import declared_indexes, index_options, mapped_names, value_at
+from pytest_kcontroller.cli.container.private_sources import (
+    declared_indexes,
+    index_options,
+    mapped_names,
+    replaced_names,
+    value_at,
+)
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
@@ -88,9 +94,11 @@ def of_package(root: Path, listed: Sequence[str] = (), *, own_base: bool = False
         found = [line for line in building + running if not _is_own(line)]
         mapped = [name for name in mapped_names(tables) if not _is_own(name)]
         needed = {name_in_index(line) for line in running if not _is_own(line)}
+        mapped += [name for name in replaced_names(tables) if name in needed]
         indexes = [
             *declared_indexes(tables),
-            *_indexes_in_uv_settings(root / "uv.toml"),
+            *_indexes_in_settings(root / "uv.toml", tool="uv"),
+            *_indexes_in_settings(root / "Pipfile", tool="pdm"),  # both have the same `[[source]]`
             *index_options(listed, covers_project=needed <= {"", *map(name_in_index, listed)}),
         ]
         unread = _unread(root, tables) + [f"the source of {name}" for name in mapped]
@@ -110,12 +118,12 @@ def of_package(root: Path, listed: Sequence[str] = (), *, own_base: bool = False
     return Package("package" if is_package else "maybe-package", found, mapped, unread, bool(indexes))
 
 
-def _indexes_in_uv_settings(file: Path) -> list[str]:
-    """The file has the keys of `[tool.uv]`."""
+def _indexes_in_settings(file: Path, *, tool: str) -> list[str]:
+    """The file has the keys of this tool's table in pyproject.toml."""
     if not file.exists():
         return []
     settings = parse_toml(read_text(file), file)
-    return [file.name for _ in declared_indexes({"tool": {"uv": settings}})]
+    return [file.name for _ in declared_indexes({"tool": {tool: settings}})]
 
 
 def _refuse_private_sources(mapped: Sequence[str], indexes: Sequence[str]) -> None:

@@ -17,6 +17,9 @@ MAPPED = [
     "tool.uv.sources.rules = [{ git = 'https://git.invalid/rules' }]",
     f"tool.uv.sources.rules.index = 'ours'\ntool.uv.index = [{{ name = 'ours', url = '{OURS}', explicit = true }}]",
     "tool.poetry.group.test.dependencies.rules.source = 'ours'",
+    "tool.pdm.dev-dependencies.dev = ['-e rules @ file:///${PROJECT_ROOT}/rules']",
+    "dependency-groups.dev = [{ include-group = 'lint' }, 'Rules[all] @ git+https://git.invalid/rules']",
+    "tool.uv.override-dependencies = ['rules @ git+https://git.invalid/rules']",
 ]
 INDEXES = [
     ("pyproject.toml", f"tool.uv.index = [{{ url = '{OURS}' }}]", []),
@@ -27,6 +30,12 @@ INDEXES = [
     ("uv.toml", f"index = [{{ url = '{OURS}' }}]", []),
     ("uv.toml", "", [f"--extra-index-url={OURS}", "rules"]),
     ("uv.toml", "", [f"-i {OURS}"]),
+    ("uv.toml", "", [f"-i {OURS}", f"--extra-index-url {PUBLIC}", "rules"]),
+    ("uv.toml", "", [f"--extra-index {OURS}", "rules"]),
+    ("uv.toml", "", [f"--find-links {OURS}", "rules"]),
+    ("uv.toml", "", ["-f wheels", "rules"]),
+    ("uv.toml", "", ["--no-index", f"-f {OURS}"]),
+    ("Pipfile", f"source = [{{ name = 'ours', url = '{OURS}' }}]", []),
 ]
 HARMLESS = [
     ("tool.uv.sources.pytest-kcontroller.path = '../checkout'", []),
@@ -36,6 +45,9 @@ HARMLESS = [
     ("tool.poetry.source = [{ name = 'PyPI' }]\ntool.poetry.dependencies.rules = '^1'", []),
     ("", [f"-i {PUBLIC}"]),
     ("", [f"--index-url {OURS}", "rules==1"]),
+    ("", [f"--index-url {OURS}", f"--extra-index-url {OURS}/more", "rules==1"]),
+    ("", ["--no-index", f"--find-links {OURS}", "rules==1"]),
+    ("dependency-groups.dev = ['linter @ git+https://git.invalid/linter']", []),
 ]
 
 
