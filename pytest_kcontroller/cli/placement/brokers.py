@@ -20,7 +20,7 @@ RACKS_HINT = "write 1001=eu-west-1a,1002=eu-west-1b, or name a file with such pa
 
 _RANGE = re.compile(r"([0-9]{1,10})(?:-([0-9]{1,10}))?")
 _PAIR = re.compile(r"""["']?([0-9]{1,10})["']? *[=: ] *(?:"([^"]+)"|'([^']+)'|([^\s,="']+))(?:[\s,]+|\Z)""")
-_API_VERSIONS = re.compile(r"\(id: ([0-9]{1,10}) rack: (.*?)(?: isFenced: \w+)?\) ->( ERROR)?")
+_API_VERSIONS = re.compile(r"\(id: ([0-9]{1,10}) rack: (.*?)(?: isFenced: (\w+))?\) ->( ERROR)?")
 
 
 def parse_brokers(text: str) -> list[int]:
@@ -52,7 +52,7 @@ def combine_brokers(texts: Sequence[str]) -> list[int]:
 class Racks(NamedTuple):
     by_broker: dict[int, str]
     live_brokers: dict[str, set[int]]
-    """The name of each output of `kafka-broker-api-versions` -> the brokers that it lists."""
+    """The name of each output of `kafka-broker-api-versions` -> the brokers that it lists, except fenced ones."""
     silent_brokers: set[int]
     """Those of them that are registered, but for which the tool printed an error."""
 
@@ -71,11 +71,12 @@ def parse_racks(options: Iterable[str], flag: str = "--racks") -> Racks:
         text, where = (read_text(Path(option), max_bytes=16 * MIB), option) if is_file else (option, flag)
         text = clean_pasted(text)
         entries = _API_VERSIONS.findall(text)
-        silent_brokers.update(int(broker) for broker, _, error in entries if error)
-        listed = [(broker, rack.strip()) for broker, rack, _ in entries]
+        silent_brokers.update(int(broker) for broker, _, _, error in entries if error)
+        listed = [(broker, rack.strip()) for broker, rack, _, _ in entries]
         pairs = [pair for pair in listed or _pairs(text, where) if pair[1] != "null"]
         if listed:
-            live_brokers.setdefault(where, set()).update(int(broker) for broker, _ in listed)
+            unfenced = (int(broker) for broker, _, fenced, _ in entries if fenced != "true")
+            live_brokers.setdefault(where, set()).update(unfenced)
         elif not pairs:
             raise UsageError("no broker has a rack", where=where, hint=RACKS_HINT)
         for broker, rack in pairs:

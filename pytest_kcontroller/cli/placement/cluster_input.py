@@ -123,7 +123,10 @@ def _check_racks(
     if racks and (missing := [broker for broker in brokers if broker not in racks]):
         hint = "give a rack to every broker that has replicas after the plan"
         if live.down(missing):
-            hint = "start it, or drain it by leaving it out of --brokers; to plan with it anyway, add --racks ID=RACK"
+            hint = (
+                "start it, or drain it with --assignment and a --brokers that omits it; "
+                "if your plugin keeps it out of the plan, add --racks ID=RACK"
+            )
         raise UsageError(f"brokers without a rack: {missing}{live.remark(missing)}", where="--racks", hint=hint)
     if not unused:
         return []

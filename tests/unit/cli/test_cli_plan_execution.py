@@ -107,6 +107,17 @@ def test_typed_racks_do_not_show_that_a_broker_is_down(capsys):
     assert "--throttle" in text and "down" not in text
 
 
+@pytest.mark.parametrize(("fenced", "status"), [("true", 2), ("false", 0)])
+def test_a_fenced_broker_is_down(capsys, fenced, status):
+    export()
+    entry = f"id: 3 rack: {RACKS[3]}"
+    Path("racks.txt").write_text(Path("racks.txt").read_text().replace(entry, f"{entry} isFenced: {fenced}"))
+
+    text = summary(capsys, "topics.txt", "--racks", "racks.txt", *DRAIN, status=status)
+
+    assert ("broker 3 is down" in text) == (fenced == "true")
+
+
 def test_a_plan_that_names_a_dead_broker_is_refused(capsys):
     export(live=(1, 3, 4))
     selector = ["topics.txt", "--selector", "same-rack", "--racks", "racks.txt"]
