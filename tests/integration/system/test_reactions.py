@@ -59,7 +59,7 @@ def test_faults_are_observed_on_a_program_that_never_reconnects_and_ignores_its_
     for fault in injected:
         fault.heal()
     assert injected[0].observed()["cxid"] == 0, "the session has expired"
-    assert [event["status"] for event in system.history.of(ProcessExited)] == [-9, -9]
+    assert [event["status"] for event in system.history.of(ProcessExited.kind)] == [-9, -9]
 
     monkeypatch.setattr("pytest_kcontroller.fixtures.cluster.chaos.TARGET_S", 0.1)
     with pytest.raises(EnvironmentFailure, match=r"session .* of node 0 has ended"):
