@@ -1,5 +1,7 @@
 """Selects the events within two seconds of a failure's witness, and renders each as one line.
 
+The window of lost records begins earlier if that includes the fault that led to the loss.
+
 If there are too many, the nearest events of the affected partition come first. The others follow by the rank of their kind,
 then by whether they concern an affected node, then by their distance in time.
 """
@@ -16,6 +18,7 @@ from kcontroller_chaos.evaluation.documents import FailureWindow, FaultEntry, Fi
 from kcontroller_chaos.evaluation.recovery import fault_failed
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
+    FaultApplied,
     FaultNotApplied,
     FaultNotHealed,
     FaultNotLasting,
@@ -29,6 +32,8 @@ from pytest_kcontroller.model.text import format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 RADIUS_US = 2_000_000
+#: How much of the time before the fault that led to a loss is plotted.
+_LEAD_US = 500_000
 MAX_EVENTS = 40
 MAX_PARTITION_EVENTS = 16
 MAX_ROUTINE_EVENTS = 10
@@ -56,7 +61,10 @@ def _invariant_window(history: History, entry: InvariantEntry, nodes: Mapping[st
 
     affected = _nodes(witness, nodes)
     located, at_us = _locate(history, witness)
-    window = _window(history, focus, _named(history, witness), at_us, affected, context=located)
+    faults = _fault_events(history, witness)
+    window = _window(history, focus, [*faults, *_named(history, witness)], at_us, affected, context=located)
+    for fault in faults:
+        window["from_us"] = max(0, min(window["from_us"], int(fault["t_us"]) - _LEAD_US))
     return {"about": "invariant", "name": entry["name"], "partition": partition, "nodes": affected, **window}
 
 
@@ -160,6 +168,14 @@ def _claim_events(history: History, witness: Witness) -> list[Event]:
         if (event["node"], said_us) in starts and "leads" in event["said"]:
             events.append(event)
     return events
+
+
+def _fault_events(history: History, witness: Witness) -> list[Event]:
+    """Returns the injection of the fault that a witness of lost records names."""
+    if "fault_us" not in witness:
+        return []
+    events = [event for event in history.of(FaultApplied) if event["fault"] == witness.get("fault")]
+    return sorted(events, key=lambda event: abs(event["t_us"] - witness["fault_us"]))[:1]
 
 
 def _last_change(history: History, partition: str, *, of_leader: bool) -> list[Event]:

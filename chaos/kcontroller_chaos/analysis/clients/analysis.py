@@ -112,6 +112,7 @@ class Analysis:
         self.values = logs.values
         self.origin = logs.origin
         self.replicas = logs.replicas.tally
+        self.first_losses = logs.first_losses
         self._of_final_logs = logs.tallies
 
         self.clients = ledger.availability.spans()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection
+from dataclasses import dataclass
 
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.entries import (
@@ -19,7 +20,7 @@ from kcontroller_chaos.analysis.clients.entries import (
 from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.replicas import Replicas
 from kcontroller_chaos.analysis.clients.tally import Tally
-from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership
+from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership, Term
 from kcontroller_chaos.history.operations import FAIL, OK, PROBE
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -33,6 +34,15 @@ _UNPRINTED = "a `command` may have written records without printing a `produce` 
 _TOMBSTONES = "a tombstone has no value that identifies it"
 _RESENDING = "a producer is not idempotent and does not record `resends`"
 _RETRYING = "a `command` may send a record twice; `max_records_duplicated` limits the copies"
+
+
+@dataclass(frozen=True, slots=True)
+class Loss:
+    """A record that a client had `seen`, and the term whose leader lacked it."""
+
+    tp: TopicPartition
+    seen: Sighting
+    term: Term
 
 
 class FinalLogs:
@@ -59,6 +69,8 @@ class FinalLogs:
         """The acknowledged records that are gone, by cause."""
         self.rewritten = Counter[str]()
         """The records that are no longer where a consumer read them, by cause."""
+        self.first_losses: dict[str, Loss] = {}
+        """The earliest loss whose term is known, for the figures `records_lost` and `offsets_rewritten`."""
         self.duplicated = 0
 
         self.partitions: dict[TopicPartition, PartitionLedger] = {}
@@ -156,6 +168,8 @@ class FinalLogs:
                     offset = -1
             if is_lost:
                 self.lost[cause] += 1
+                if not produced.anywhere:
+                    self._date_loss("records_lost", tp, leaders, seen, found)
             if cause != UNEXPLAINED:
                 continue
 
@@ -188,10 +202,19 @@ class FinalLogs:
                 continue
             cause = leaders.explain(partition.sighting(read), None if found is None else found.leader_epoch)
             self.rewritten[cause] += 1
+            self._date_loss("offsets_rewritten", tp, leaders, partition.sighting(read), found)
             if cause == UNEXPLAINED:
                 other = "another read" if log is None else "the final log"
                 seen = f"broker {read.node} returned {value!r} at offset {offset}, but {other} {describe_record(found)}"
                 self.values.violate(tp, offset, seen, value=value, found=found and found.value, **_where(read))
+
+    def _date_loss(
+        self, figure: str, tp: TopicPartition, leaders: Leadership, seen: Sighting, found: Record | None
+    ) -> None:
+        _, term = leaders.trace(seen, None if found is None else found.leader_epoch)
+        first = self.first_losses.get(figure)
+        if term is not None and (first is None or term.t_us < first.term.t_us):
+            self.first_losses[figure] = Loss(tp, seen, term)
 
     def _check_resets(self, tp: TopicPartition, partition: PartitionLedger, leaders: Leadership) -> None:
         for last, step in partition.resets:

@@ -103,6 +103,11 @@ class Leadership:
         `replaced_in` is the leader epoch of the record that took its offset. The leader of that epoch already lacked the
         record, so later terms explain nothing. That does not follow if the other record is the older one.
         """
+        cause, _ = self.trace(seen, replaced_in)
+        return cause
+
+    def trace(self, seen: Sighting, replaced_in: int | None) -> tuple[str, Term | None]:
+        """Like `explain`, but also returns the term that lost the record, if that is known."""
         lost_by_epoch = self._lost_by_epoch(seen, replaced_in)
         candidates = [term for term in self.terms if term.leader_epoch <= lost_by_epoch]
         known = (term.leader_epoch for term in self.terms if term.leader == seen.node and term.known_us < seen.sent_us)
@@ -111,12 +116,14 @@ class Leadership:
         # The earliest cause counts, and acks=1 only if there is no other.
         for term in candidates:
             if term.cause and term.may_lack(seen):
-                return term.cause
-        if any(term.reused(seen.offset, seen.leader_epoch) and self._moved_after(term) for term in self.diverged):
-            return RESTART_DURING_FAILOVER
-        if any(term.may_not_have_copied(seen) for term in candidates):
-            return ACKS_BELOW_ALL
-        return UNEXPLAINED
+                return term.cause, term
+        for term in self.diverged:
+            if term.reused(seen.offset, seen.leader_epoch) and self._moved_after(term):
+                return RESTART_DURING_FAILOVER, term
+        for term in candidates:
+            if term.may_not_have_copied(seen):
+                return ACKS_BELOW_ALL, term
+        return UNEXPLAINED, self.forbidden_election(seen)
 
     def _lost_by_epoch(self, seen: Sighting, replaced_in: int | None) -> float:
         """Returns the first leader epoch in which the record is known to have been gone, or infinity."""

@@ -111,6 +111,26 @@ def test_an_unclean_election_is_measured_and_fails_only_above_a_limit(run: Run):
     assert violated["max_records_lost"]["witness"]["causes"] == {"unclean-election": 1}
 
 
+@pytest.mark.parametrize("limit", ["max_records_lost", "max_offsets_rewritten"])
+def test_the_evidence_of_a_loss_has_its_fault_and_its_election(run: Run, limit: str):
+    run.state(1, [1], bump=0)
+    run.produce("b", 1)
+    run.read(0, (0, "a"), (0, "b"))
+    run.fault("kill", 1)
+    killed_us = run.now * 1_000_000
+    run.fault("pause", 3)
+    run.state(2, [2])
+    elected_us = run.now * 1_000_000
+    run.produce("c", 1)
+    history = run.end((0, "a"), (1, "c")).history()
+    verdicts = evaluate_history(history, None, (), run={"thresholds": {limit: 0}})
+
+    (window,) = timeline(history, verdicts)["windows"]
+    assert (window["partition"], window["nodes"], window["at_us"]) == ("t-0", [1, 2], elected_us)
+    assert window["from_us"] < killed_us
+    assert [event["t_us"] for event in window["events"] if event["witness"]] == [killed_us, elected_us]
+
+
 def test_an_unclean_election_does_not_excuse_what_the_new_leader_had(run: Run):
     assert elect_uncleanly(run).end().lost() == {"unclean-election": 1, "unexplained": 1}
 
