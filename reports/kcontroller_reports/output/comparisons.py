@@ -31,7 +31,7 @@ def comparisons_html(comparisons: Sequence[Comparison], first: int = 1) -> Marku
 
 def comparisons_page(comparisons: Sequence[Comparison]) -> str:
     """Returns report.html for a report without runs."""
-    return _render("comparisons_page.html.j2", comparisons)
+    return drawing.with_unique_ids(_render("comparisons_page.html.j2", comparisons))
 
 
 def _render(template: str, comparisons: Sequence[Comparison], first: int = 1) -> str:
@@ -58,7 +58,7 @@ def pairs_svg(figure: FigureComparison) -> str:
     """Plots each pair at its values in A and B. The area of a dot grows with the number of equal pairs."""
     with drawing.figure(3.3, 3.1, left=0.65, top=0.15) as axes:
         low, high = min(*figure.a, *figure.b), max(*figure.a, *figure.b)
-        margin = (high - low) / 8 or 1
+        margin = (high - low) / 5 or 1  # leaves room for the labels in the corners
         limits = (low - margin, high + margin)
         axes.plot(limits, limits, color=drawing.SOFT, linewidth=0.7, linestyle="--")
         counts = Counter(zip(figure.a, figure.b, strict=True))

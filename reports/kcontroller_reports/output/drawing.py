@@ -1,7 +1,6 @@
 """Shared plotting code. matplotlib draws with placeholder colours, which become CSS variables.
 
-One SVG therefore serves light mode, dark mode and print. It contains no dates and has unique ids, so the same input
-gives the same bytes and a page can hold many plots.
+One SVG therefore serves light mode, dark mode and print. It contains no dates, so the same input gives the same bytes.
 """
 
 from __future__ import annotations
@@ -14,6 +13,7 @@ import re
 import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from itertools import count
 from typing import Any, Final
 
 import matplotlib
@@ -28,9 +28,7 @@ logging.getLogger("matplotlib").setLevel(logging.ERROR)  # keep its warnings out
 
 _NAMES: Final = ("text", "soft", "line", "page", "violated", "zombie")
 KIND_COLOURS: Final = 8  # the size of the colour-blind safe Okabe-Ito palette
-#: In degrees, with consecutive ones far apart. Red and green are left to verdicts.
-NODE_HUES: Final = (210, 48, 275, 185, 30, 240, 58, 290, 198, 39, 258, 225)
-NODE_COLOURS: Final = len(NODE_HUES)
+NODE_COLOURS: Final = 12  # in style.css
 #: Lines only: dots and circles would add hundreds of curves to each plot.
 _HATCHES: Final = ("////", "\\\\\\\\", "----", "xxxx", "||||", "++++", "//", "xx", "")
 
@@ -83,8 +81,17 @@ def kind_colour(number: int) -> str:
     return _PLACEHOLDERS[f"kind-{number % KIND_COLOURS}"]
 
 
-def node_colour(node: int | None) -> str:
-    return LINE if node is None else _PLACEHOLDERS[f"node-{node % NODE_COLOURS}"]
+class NodeColours:
+    """Gives out the colours in the order of a run's node ids, so that the first nodes get the most distinct ones."""
+
+    def __init__(self, nodes: Sequence[int]) -> None:
+        self._number = {node: number for number, node in enumerate(sorted(nodes))}
+
+    def name(self, node: int) -> str:
+        return f"node-{self._number[node] % NODE_COLOURS}"
+
+    def colour(self, node: int | None) -> str:
+        return LINE if node is None else _PLACEHOLDERS[self.name(node)]
 
 
 @contextmanager
@@ -120,6 +127,17 @@ def svg(axes: Axes, *, label: str) -> str:
     return markup.replace("<svg ", f'<svg role="img" aria-label="{html.escape(printable(label))}" ', 1)
 
 
+def with_unique_ids(page: str) -> str:
+    """Numbers the ids of each plot. Otherwise a plot would take its fills from an equal one, which may be hidden."""
+    numbers = count(1)
+
+    def renumber(plot: re.Match[str]) -> str:
+        return _ID_PREFIX.sub(rf"\g<1>p{next(numbers)}-", plot.group())
+
+    return re.sub(r"<svg .*?</svg>", renumber, page, flags=re.DOTALL)
+
+
+_ID_PREFIX: Final = re.compile(r'( id="|url\(#|xlink:href="#)p[0-9a-f]{8}-')
 _UNUSED_ID: Final = re.compile(r' id="(?:figure|axes|patch|text|line2d|matplotlib\.axis|xtick|ytick)_\d+"')
 _EXCESS_DIGITS: Final = re.compile(r"(?<=[ \"(,])(-?\d+\.\d\d)\d+")
 

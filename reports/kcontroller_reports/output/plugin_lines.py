@@ -2,25 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 
 from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls, added_calls
+from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import with_plain_options
 from kcontroller_reports.output.table import Cell, Table, shown
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.plugin_wording import describe_effect
 from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.runtime.plugin_guard import exceeded_limit
 
 
 def plugin_lines(summary: Summary) -> Table:
     """Each row is a Cell, which has a style if it warns."""
     labels = {setup.name: with_plain_options(setup.label) for setup in summary.setups}
     choices = grouped(summary.plugin_calls, lambda row: row.choice)
-    lines = [_line(rows, labels[rows[0].setup]) for rows in choices.values()]
+    disabled = _disabled_plugins(summary)
+    lines = [_line(rows, labels[rows[0].setup], disabled) for rows in choices.values()]
     return Table("Plugins", [shown("plugin", lambda line: line)], lines, warns=lambda line: line.style)
 
 
@@ -34,12 +37,26 @@ def idle_strategies(summary: Summary) -> list[str]:
     return sorted({total.name for total in totals if 0 < total.rejected == total.calls})
 
 
-def _line(rows: Sequence[PluginCalls], setup: str) -> Cell:
+def _disabled_plugins(summary: Summary) -> set[tuple[str, str]]:
+    """Returns the setup and name of each plugin that a timeout disabled."""
+    disabled = set()
+    for failure in summary.failures:
+        seen = failure.seen or ""
+        if exceeded_limit(seen) and " is disabled" in seen:
+            plugin, *_ = parse_site(failure.site)
+            disabled.add((failure.setup, plugin))
+    return disabled
+
+
+def _line(rows: Sequence[PluginCalls], setup: str, disabled: Collection[tuple[str, str]]) -> Cell:
     total = added_calls([row for row in rows if row.calls] or rows, rows[0].setup)
     kind = "selector" if total.reason else "assignment strategy"
     calls = pluralize(total.calls, "call") if total.calls else "NEVER CALLED"
     is_idle = total.rejected == total.calls or total.differed == 0
+    is_disabled = (total.setup, total.name) in disabled
     remarks = [] if is_idle or _has_every_reason(rows) else list(_idle_reasons(rows))
+    if is_disabled:
+        remarks.insert(0, "disabled after a call ran out of time")
     if total.rejected:
         remarks.append(f"rejected {total.rejected:,} of them")
     for rule, count in (total.noted or {}).items():
@@ -47,7 +64,7 @@ def _line(rows: Sequence[PluginCalls], setup: str) -> Cell:
     effect = describe_effect(total.calls, total.differed, None)
     text = "; ".join([f"{kind} {total.name}: {calls}{effect}", *remarks])
     text += describe_effect(total.calls, None, total.options)
-    return Cell(f"{text}; with {setup}" if setup else text, "unknown" if is_idle or total.noted else "")
+    return Cell(f"{text}; with {setup}" if setup else text, "unknown" if is_idle or is_disabled or total.noted else "")
 
 
 def _has_every_reason(rows: Sequence[PluginCalls]) -> bool:

@@ -126,6 +126,17 @@ class Timeline:
     partitions: int
     clients: tuple[Requests, ...] = ()
 
+    @property
+    def nodes(self) -> list[int]:
+        """The nodes that have a bar in any plot of the run."""
+        nodes = [span.leader for span in self.leaders]
+        nodes += [span.node for spans in (self.controllers, self.owners, self.sessions) for span in spans]
+        return sorted({node for node in nodes if node is not None})
+
+    @property
+    def failed_partitions(self) -> list[str]:
+        return list(dict.fromkeys(window.partition for window in self.windows if window.partition))
+
     def window(self, about: str, name: str) -> Window | None:
         return next((window for window in self.windows if (window.about, window.name) == (about, name)), None)
 

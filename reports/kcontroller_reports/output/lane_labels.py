@@ -1,0 +1,38 @@
+"""Shortens the names in a plot's margin, and keeps them distinct."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from os.path import commonprefix
+
+from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.formatting import shorten
+
+
+def distinct_labels(names: Sequence[str], letters: int) -> dict[str, str]:
+    """Returns a label of at most `letters` characters for each name. No two names get the same."""
+    labels = {name: shorten(name, letters) for name in names}
+    for alike in _alike(labels):
+        start = _first_difference(alike, letters)
+        for name in alike:
+            label = f"…{name[start:]}"
+            labels[name] = shorten(label if len(label) <= letters else f"{label[: letters - 1]}…", letters)
+
+    still_alike = [name for alike in _alike(labels) for name in alike]
+    for number, name in enumerate(still_alike, start=1):
+        suffix = f"#{number}"
+        labels[name] = shorten(labels[name], letters - len(suffix)) + suffix
+    return labels
+
+
+def _alike(labels: Mapping[str, str]) -> list[Sequence[str]]:
+    """Returns the groups of names that share a label."""
+    return [names for names in grouped(labels, lambda name: labels[name]).values() if len(names) > 1]
+
+
+def _first_difference(names: Sequence[str], letters: int) -> int:
+    """Returns the start of the first word that differs, unless the label would then lack room for the difference."""
+    shared = commonprefix(list(names))  # noqa: RUF071 - these are names, not paths
+    word_start = len(re.sub(r"[A-Za-z0-9]+$", "", shared))
+    return max(word_start, len(shared) - letters // 2)
