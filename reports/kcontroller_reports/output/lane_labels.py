@@ -13,7 +13,9 @@ from kcontroller_reports.formatting import shorten
 def distinct_labels(names: Sequence[str], letters: int) -> dict[str, str]:
     """Returns a label of at most `letters` characters for each name. No two names get the same."""
     labels = {name: shorten(name, letters) for name in names}
-    for alike in _alike(labels):
+    # Labels that differ in a single letter next to the cut look alike too.
+    outlines = {name: shorten(name, letters * 2 // 3) for name in names if len(name) > letters}
+    for alike in _alike(outlines):
         start = _first_difference(alike, letters)
         for name in alike:
             label = f"…{name[start:]}"

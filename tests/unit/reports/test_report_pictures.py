@@ -92,9 +92,10 @@ def test_a_run_has_a_lane_for_the_partition_that_failed(failed: str) -> None:
     assert View(0, END, NARROW).partitions(timeline)[0] == failed
 
 
-def test_lanes_of_similar_topics_show_where_they_differ() -> None:
+@pytest.mark.parametrize("layout", [WIDE, NARROW], ids=["wide", "narrow"])
+def test_lanes_of_similar_topics_show_where_they_differ(layout) -> None:
     timeline = led(*(f"com.example.payments.{name}.events.v1-6" for name in ("settlement", "chargeback")))
-    labels = [text for text in texts(plot(timeline, NARROW)) if text.endswith("-6")]
+    labels = [text for text in texts(plot(timeline, layout)) if text.endswith("-6")]
     assert [label[:11] for label in labels] == ["…chargeback", "…settlement"]
 
 
@@ -127,6 +128,7 @@ def test_the_margin_grows_with_long_node_ids() -> None:
 def test_a_fault_keeps_its_kind_on_a_phone_and_has_a_table() -> None:
     text, _ = FaultLayout(0, END, NARROW).label(replace(KILL, to_us=END))
     assert text == "network partition:all (node 1)"
+    assert FaultLayout(0, END, NARROW).label(replace(KILL, from_us=4 * S, to_us=6 * S))[0] == "partition"
     (table,) = span_tables(replace(EMPTY, faults=(KILL,)))
     assert [cell.text for cell in table.grid(1).rows[0]][:4] == ["fault-1", "network partition", "all", "1"]
 
