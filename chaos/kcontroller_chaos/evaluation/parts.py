@@ -109,6 +109,12 @@ def healed_part(history: History, faults: Sequence[FaultRecord]) -> Part:
     return part
 
 
+def without_status(part: str, detail: str) -> str:
+    """Removes the faults' status from the detail of a part where it only repeats the part's name."""
+    status = "not-applied" if part == "injected" else f"not-{part}"
+    return detail.replace(f"; {status}: ", ": ", 1).replace(f"{status}: ", "")
+
+
 def _fault_part(
     faults: Sequence[FaultRecord],
     due: Sequence[FaultRecord],
