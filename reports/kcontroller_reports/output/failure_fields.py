@@ -8,7 +8,7 @@ from typing import Final
 
 from kcontroller_reports.aggregates.code_lines import expression_of
 from kcontroller_reports.aggregates.history_types import Absence, Gone, Origin, Revision
-from kcontroller_reports.formatting import shorten
+from kcontroller_reports.formatting import shorten_words
 from kcontroller_reports.output.history_text import range_text, revision_text
 from pytest_kcontroller.model.wording import pluralize
 
@@ -63,7 +63,7 @@ def quote_code(line: str) -> str:
         line = line.removesuffix(", (")
     elif line.endswith(("(", "[", "{", ",")):
         line += " …"
-    return f"`{shorten(line, 80)}`"
+    return f"`{shorten_words(line, 200)}`"
 
 
 def _start(origin: Origin) -> Iterator[Field]:

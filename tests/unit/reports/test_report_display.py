@@ -11,11 +11,13 @@ from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import FaultOutage, Outages
 from kcontroller_reports.aggregates.summary import Setup
 from kcontroller_reports.formatting import rounded_beside, shorten_words
+from kcontroller_reports.output.failure_entries import failure_lines
 from kcontroller_reports.output.failure_fields import quote_code
 from kcontroller_reports.output.markdown import report_md
 from kcontroller_reports.output.overview import build_overview, overview_text
 from kcontroller_reports.output.page import page_html
 from kcontroller_reports.output.setup_labels import with_chosen_labels
+from kcontroller_reports.output.status import failure_title, findings
 from tests.tools.summaries import FAILURE, RUN, summary
 
 VIOLATED = (replace(RUN, verdict="violated"),)
@@ -65,6 +67,18 @@ def test_rounding_keeps_counts_and_the_side_of_the_bound(value, bound, shown):
     assert rounded_beside(value, bound) == shown
 
 
+def test_a_title_names_a_failed_step_of_a_fault_once():
+    cause = "observed: fault-0 (kill); not-observed: no evidence within 5 s"
+    assert failure_title("environment", cause) == "environment: not observed: fault-0 (kill): no evidence within 5 s"
+
+
+def test_the_setup_precedes_what_became_of_failing_seeds():
+    content = summary(VIOLATED, (FAILURE,))
+    (finding,) = findings(content)
+    retested = replace(finding, retested=True, label="sim", frequency="gate: seed 3 did not run")
+    assert failure_lines(1, [retested], content).frequency == "with sim, gate: seed 3 did not run"
+
+
 def test_a_title_is_cut_between_words():
     assert shorten_words("no write for 15.519 s", 18) == "no write for …"
 
@@ -94,6 +108,7 @@ def test_a_setup_is_named_by_choices_unless_they_are_ambiguous(keys_by_label, ex
         ("assert f(a, (", "`assert f(a, ( …`"),
         ("assert (", "`assert ( …`"),
         ("f()", "`f()`"),
+        (f"f({'a, ' * 40})", f"`f({'a, ' * 40})`"),
     ],
 )
 def test_a_wrapped_statement_has_no_dangling_bracket(line, shown):
