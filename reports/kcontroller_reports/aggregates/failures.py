@@ -111,10 +111,12 @@ class Failure:
 
 
 # A run's violations, ordered: unexpected, then safety, then earliest.
+# A loss may be one that Kafka allows, so its limit must not hide a later violation.
 _VIOLATIONS = """sort_array(transform(
     filter(result.invariants, i -> i.verdict = 'violated' AND i.name IS NOT NULL),
     i -> struct(
-        coalesce(i.known != '', false) AS known, i.kind <=> 'liveness' AS liveness, i.began_us IS NULL AS untimed,
+        coalesce(i.known != '', false) AS known, i.kind <=> 'liveness' AS liveness,
+        i.began_us IS NULL OR i.name IN ('max_records_lost', 'max_offsets_rewritten') AS untimed,
         i.began_us AS began_us, i.name AS invariant, i.kind AS kind, i.expected AS expected, i.seen AS seen,
         i.`where` AS `where`, i.witness AS witness)))"""
 _WITNESS = "get(violations, 0).witness"

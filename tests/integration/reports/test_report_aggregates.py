@@ -263,7 +263,11 @@ FAILED_RUNS = [
     known_run(10, "fenced"),
     run("fencing-2", 1, "violated", invariants=[violation("fenced", 1), violation("converges", 2, "liveness")]),
     *(known_run(seed, "isr-shrinks") for seed in (11, 12, 13, 14, 15)),
-    *(run("fencing", seed, "violated", invariants=[violation("converges", 1, "liveness")]) for seed in (3, 4, 5, 6)),
+    *(run("fencing", seed, "violated", invariants=[violation("converges", 1, "liveness")]) for seed in (3, 4, 5)),
+    run(
+        "fencing", 6, "violated",
+        invariants=[violation("max_records_lost", 1, "liveness"), violation("converges", 2, "liveness")],
+    ),
     run("fencing", 7, "violated", invariants=[violation("owner:/locks/1")]),
     run("fencing", 8, "violated", invariants=[violation("owner:/locks/2")]),
     unobserved(20, "fault-0 took 5 s"),
