@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 import tempfile
 import uuid
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from kcontroller_reports.spark.filesystem import Location
+from kcontroller_reports.tables import TABLE_NAMES
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import paths
 from pytest_kcontroller.model.file_kinds import is_incidental
@@ -25,6 +27,17 @@ CAMPAIGNS = "campaigns-to-repeat"  # only if a command needs it
 _REQUIRED = frozenset({PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES})
 _PARTS = _REQUIRED | {CAMPAIGNS}
 _UNFINISHED = ".unfinished-report-"
+#: What every release wrote near the start of these files. Other tools write files of the same names.
+_MARKS = {
+    PAGE: re.compile(rb"""content="default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none';"""),
+    JUNIT: re.compile(rb'<testsuites name="kcontroller"'),
+    SUMMARY: re.compile(rb'\A\{\s*"schema": ?\d+,'),
+}
+_HEAD_BYTES = 1024
+_CONTENTS = {
+    TABLES: re.compile(rf"({'|'.join(TABLE_NAMES)})\.parquet"),
+    CAMPAIGNS: re.compile(r"[0-9a-f]{10}\.toml"),
+}
 
 
 def check_output(out: Location | Path) -> None:
@@ -33,19 +46,49 @@ def check_output(out: Location | Path) -> None:
     if at.local:
         _check_local(at.local)
     elif at.is_dir():
-        _check_names((entry.name for entry in at.list()), str(at))
+        _check_contents(at)
     elif at.exists():
         raise UsageError("not a directory", where=str(at), hint="choose another directory with -o")
 
 
-def _check_names(names: Iterable[str], where: str) -> None:
-    foreign = sorted(name for name in names if name not in _PARTS and not is_incidental(name))
+def _check_contents(out: Location) -> None:
+    foreign = sorted(_foreign_files(out))
     if foreign:
         raise UsageError(
             f"this directory contains files that are not part of a report ({', '.join(foreign[:3])})",
-            where=where,
+            where=str(out),
             hint="pass -o a new directory, or one that holds an older report",
         )
+
+
+def _foreign_files(out: Location) -> Iterator[str]:
+    """Yields the paths of the files that no report wrote. A file without a mark is known by the page beside it."""
+    has_page = (out / PAGE).exists() and _has_mark(out / PAGE)
+    for entry in out.list():
+        name = entry.name
+        if is_incidental(name):
+            continue
+        if name in _CONTENTS and entry.is_dir():
+            for file in entry.list():
+                is_own = has_page and _CONTENTS[name].fullmatch(file.name)
+                if not (is_own or is_incidental(file.name)):
+                    yield f"{name}/{file.name}"
+        elif name in _MARKS:
+            if not _has_mark(entry):
+                yield name
+        elif not (name == MARKDOWN and has_page):
+            yield name
+
+
+def _has_mark(file: Location) -> bool:
+    if file.is_dir():
+        return False
+    if file.local:
+        with file.local.open("rb") as stream:
+            head = stream.read(_HEAD_BYTES)
+    else:
+        head = file.read_bytes()[:_HEAD_BYTES]
+    return _MARKS[file.name].search(head) is not None
 
 
 def _check_local(out: Path) -> None:
@@ -57,7 +100,11 @@ def _check_local(out: Path) -> None:
         parent = next(folder for folder in (out.absolute(), *out.absolute().parents) if paths.exists(folder))
     except OSError as error:
         raise UsageError(f"cannot list this directory ({error.strerror})", where=str(out), hint=hint) from None
-    _check_names(parts, str(out))
+    try:
+        if parts:
+            _check_contents(Location.of(out))
+    except OSError as error:
+        raise UsageError(f"cannot read this file ({error.strerror})", where=str(error.filename), hint=hint) from None
     try:
         Path(tempfile.mkdtemp(prefix=_UNFINISHED, dir=parent)).rmdir()
     except OSError as error:

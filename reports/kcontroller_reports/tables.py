@@ -148,7 +148,8 @@ def figure_table(rows: DataFrame) -> DataFrame:
 
 def plugin_call_table(rows: DataFrame) -> DataFrame:
     """Returns one row per chosen strategy of a run, and per chosen selector and election reason."""
-    return rows.selectExpr(*_KEY, "inline(result.plugin_calls)").where("name IS NOT NULL AND calls IS NOT NULL")
+    calls = rows.selectExpr(*_KEY, "inline(result.plugin_calls)").where("name IS NOT NULL AND calls IS NOT NULL")
+    return calls.selectExpr(*schemas.PLUGIN_CALLS.fieldNames())
 
 
 _TABLES = {
@@ -159,6 +160,7 @@ _TABLES = {
     "figures": figure_table,
     "plugin_calls": plugin_call_table,
 }
+TABLE_NAMES = tuple(_TABLES)
 
 
 def sorted_tables(runs: DataFrame) -> Tables:

@@ -9,10 +9,12 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_reports import destination
 from kcontroller_reports.destination import _replace, check_output
 from kcontroller_reports.inputs.scan import find_runs
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import KControllerError, UsageError
+from tests.tools.summaries import RUN, json_of, junit_of, summary
 
 PARTS = ("junit.xml", "report.html", "report.md", "summary.json")
 NOBODY = 65534
@@ -125,6 +127,45 @@ def test_accepts_directory_link_but_not_dangling_link(tmp_path: Path) -> None:
 
 
 # --- replacing an older report ---
+
+OWN = {
+    "report.html": (Path(destination.__file__).parent / "templates/head.html.j2").read_text(),
+    "report.md": "# smoke",
+    "junit.xml": junit_of([RUN]).decode(),
+    "summary.json": json_of([RUN], summary()),
+    "tables/runs.parquet": "",
+    "campaigns-to-repeat/0123456789.toml": "",
+}
+FOREIGN = {
+    "report.html": "<!doctype html><title>pytest-html</title>",
+    "junit.xml": '<testsuites name="pytest tests"><testsuite name="pytest"/></testsuites>',
+    "summary.json": '{"passed": 1}',
+    "tables/notes.csv": "",
+    "tables/sales.parquet": "",
+    "campaigns-to-repeat/mine.toml": "",
+}
+
+
+def write_files(folder: Path, contents: dict[str, str]) -> None:
+    for name, text in contents.items():
+        (folder / name).parent.mkdir(exist_ok=True)
+        (folder / name).write_text(text)
+
+
+@pytest.mark.parametrize("name", FOREIGN)
+def test_refuses_another_tools_file_in_an_older_report(tmp_path: Path, name: str) -> None:
+    write_files(tmp_path, OWN)
+    check_output(tmp_path)
+    write_files(tmp_path, {name: FOREIGN[name]})
+    with pytest.raises(UsageError, match=rf"not part of a report \(.*{name}"):
+        check_output(tmp_path)
+
+
+@pytest.mark.parametrize("name", [*FOREIGN, "report.md", "tables", "tables/runs.parquet"])
+def test_refuses_a_file_that_only_has_the_name_of_a_part(tmp_path: Path, name: str) -> None:
+    write_files(tmp_path, {name: FOREIGN.get(name, "mine")})
+    with pytest.raises(UsageError, match=rf"not part of a report \({name}\)"):
+        check_output(tmp_path)
 
 
 def fake_report(folder: Path, text: str) -> Path:
