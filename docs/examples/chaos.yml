@@ -118,6 +118,9 @@ jobs:
     if: always()
     runs-on: ubuntu-24.04
     timeout-minutes: 15
+    permissions:
+      contents: read
+      actions: read # for the store of an earlier night
     concurrency: # two jobs at once would each save a store without the other's runs
       group: chaos-store-${{ github.ref }}
       # actionlint 1.7.12 does not know this valid key: run it with -ignore 'unexpected key "queue"'
@@ -142,13 +145,40 @@ jobs:
           pattern: runs-*
           path: shards
       - run: mkdir -p shards # if no shard uploaded anything, the report fails with "there is nothing to report"
-      - uses: actions/cache@v6 # restores the newest store, and saves it under a new key when the job succeeds
+      - uses: actions/cache/restore@v6 # the newest store
         with:
           path: store
           key: chaos-store-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: chaos-store-
+      - name: recover an evicted store # from the default branch's newest artifact; a failed download fails the job
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          if [ -d store ]; then exit 0; fi
+          BRANCH=$(gh api "repos/$GITHUB_REPOSITORY" --jq .default_branch)
+          export BRANCH
+          stores=$(gh api --paginate "repos/$GITHUB_REPOSITORY/actions/artifacts?name=chaos-store&per_page=100" --jq '
+            .artifacts[]
+            | select(.expired | not)
+            | select(.workflow_run | .head_branch == env.BRANCH and .head_repository_id == .repository_id)
+            | [.created_at, .workflow_run.id] | @tsv')
+          newest=$(sort <<<"$stores" | tail -n 1 | cut -f 2)
+          if [ -n "$newest" ]; then
+            gh run download "$newest" --repo "$GITHUB_REPOSITORY" --name chaos-store --dir store
+          fi
       # The verdict table goes into the step summary; junit.xml, report.md and summary.json are beside report.html.
       - run: kcontroller report shards --store store -o report
+      - uses: actions/cache/save@v6
+        if: ${{ !cancelled() && hashFiles('report/summary.json') != '' }} # also after an incomplete night
+        with:
+          path: store
+          key: chaos-store-${{ github.run_id }}-${{ github.run_attempt }}
+      - uses: actions/upload-artifact@v7
+        if: ${{ !cancelled() && hashFiles('report/summary.json') != '' }}
+        with:
+          name: chaos-store
+          path: store
+          overwrite: true
       - uses: actions/upload-artifact@v7
         if: always()
         with:

@@ -20,6 +20,7 @@ from kcontroller_reports.aggregates.collect import summarize
 from kcontroller_reports.aggregates.failures import with_cause
 from kcontroller_reports.aggregates.listing import Examples, all_remarks, all_runs, with_messages
 from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.shortfalls import Shortfall, find_shortfalls
 from kcontroller_reports.aggregates.summary import SHOWN_REMARKS, StoreCounts, Summary
 from kcontroller_reports.destination import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES, check_output, local_file, replacing
 from kcontroller_reports.inputs.read import Sources, read_rows, reading_errors
@@ -55,6 +56,7 @@ class Report:
     overview: Overview
     remarks: tuple[str, ...]
     sections: tuple[Section, ...]
+    shortfalls: tuple[Shortfall, ...]  # what makes the latest night incomplete
 
 
 @contextmanager
@@ -91,17 +93,19 @@ def write_report(
     out = Location.of(out)
     with replacing(out) as new, ExitStack() as stack:
         progress(f"reading {_described(sources)}")
-        rows, stored, counts = _read(spark, sources, store, everything, stack)
+        rows, given, stored, counts = _read(spark, sources, store, everything, stack)
         runs = rows.where("copy_of IS NULL")
         threads = stack.enter_context(_spark_threads(spark))
         (new / TABLES).mkdirs()
         tables = sorted_tables(runs)
         writes = [threads.submit(_write_table, tables, name, new) for name in tables]
+        of_night = None if given is None else threads.submit(find_shortfalls, given.where("copy_of IS NULL"))
         summary, of_failures = summarize(rows, stored, threads)
 
         from kcontroller_reports.output import sections  # imports matplotlib
 
         added = sections.collect(Tables(runs), plugins)
+        shortfalls = (*(of_night.result() if of_night else ()), *(Shortfall("plugin", text) for text in added.errors))
         general = (*(sources.remarks if sources else ()), *added.remarks)
         remarks = all_remarks(rows) if summary.remark_count else iter(())
         first = tuple(islice(remarks, SHOWN_REMARKS))
@@ -109,17 +113,17 @@ def write_report(
         summary = replace(
             summary, remarks=(*general, *first), remark_count=len(general) + summary.remark_count, store=counts
         )
-        summary = _write_lists(new, summary, chain(general, first, remarks), all_runs(runs)).added_to(
-            summary, of_failures
-        )
+        examples = _write_lists(new, summary, chain(general, first, remarks), all_runs(runs), shortfalls)
+        summary = examples.added_to(summary, of_failures)
         progress("drawing the page")
         summary = with_portable_campaigns(summary, new, out)
-        overview = _write_pages(new, summary, sources.comparisons if sources else (), added.sections)
+        overview = _write_pages(new, summary, sources.comparisons if sources else (), added.sections, shortfalls)
         progress("writing the tables")
         for write in writes:
             write.result()
     more = [f"and {pluralize(omitted, 'more remark')} about runs, in {SUMMARY}"] if omitted else []
-    return Report((out / PAGE).local or out / PAGE, summary, overview, (*added.remarks, *first, *more), added.sections)
+    page = (out / PAGE).local or out / PAGE
+    return Report(page, summary, overview, (*added.remarks, *first, *more), added.sections, shortfalls)
 
 
 def write_comparisons(comparisons: Sequence[Comparison], out: Location | Path) -> None:
@@ -140,8 +144,11 @@ def _described(sources: Sources | None) -> str:
 
 def _read(
     spark: SparkSession, sources: Sources | None, store: Location | Path | None, everything: bool, stack: ExitStack
-) -> tuple[DataFrame, DataFrame | None, StoreCounts | None]:
-    """Returns the rows to report, and the store's rows and counts. They can be queried until `stack` is closed."""
+) -> tuple[DataFrame, DataFrame | None, DataFrame | None, StoreCounts | None]:
+    """Returns the rows to report, those of `sources`, and the store's rows and counts.
+
+    They can be queried until `stack` is closed.
+    """
     if sources is not None:
         tune(spark, sources.estimated_runs)
     if store is not None:
@@ -149,11 +156,16 @@ def _read(
         opened = Store.open(spark, Location.of(store), create=given is not None)
         merged = merge(opened, given, everything=everything)
         stack.enter_context(opened.reading_errors())
-        return _prepared(merged.scope, stack), merged.all, StoreCounts(merged.added, merged.stored)
+        rows = _prepared(merged.scope, stack)
+        counts = StoreCounts(merged.added, merged.stored)
+        if merged.given is None:
+            return rows, None, merged.all, counts
+        return rows, without_duplicates(merged.given) if everything else rows, merged.all, counts
     if sources is None:
         raise ValueError("a report needs sources or a store")
     stack.enter_context(reading_errors())
-    return _prepared(read_rows(spark, sources), stack), None, None
+    rows = _prepared(read_rows(spark, sources), stack)
+    return rows, rows, None, None
 
 
 def _prepared(rows: DataFrame, stack: ExitStack) -> DataFrame:
@@ -202,7 +214,9 @@ def _write_table(tables: Tables, name: str, new: Location) -> None:
     part.rename(new / TABLES / f"{name}.parquet")
 
 
-def _write_lists(new: Location, summary: Summary, remarks: Iterable[str], runs: Iterable[Run]) -> Examples:
+def _write_lists(
+    new: Location, summary: Summary, remarks: Iterable[str], runs: Iterable[Run], shortfalls: Sequence[Shortfall]
+) -> Examples:
     """Writes summary.json and junit.xml in one pass over `runs`, and returns the runs to show."""
     examples = Examples()
     with (
@@ -219,17 +233,21 @@ def _write_lists(new: Location, summary: Summary, remarks: Iterable[str], runs: 
                 examples.add(run)
                 yield run
 
-        write_junit(junit_file, summary.setups, passing_through(), summary.history.missing)
+        write_junit(junit_file, summary.setups, passing_through(), summary.history.missing, shortfalls)
     return examples
 
 
 def _write_pages(
-    new: Location, summary: Summary, comparisons: Sequence[Comparison], sections: Sequence[Section]
+    new: Location,
+    summary: Summary,
+    comparisons: Sequence[Comparison],
+    sections: Sequence[Section],
+    shortfalls: Sequence[Shortfall],
 ) -> Overview:
     from kcontroller_reports.output.comparisons import comparisons_md
     from kcontroller_reports.output.page import page_html
 
-    overview = build_overview(summary)
+    overview = build_overview(summary, shortfalls)
     (new / PAGE).write_bytes(page_html(summary, overview, comparisons, sections).encode())
     markdown = report_md(summary, overview, comparisons=comparisons_md(comparisons), sections=sections)
     (new / MARKDOWN).write_bytes(markdown.encode())

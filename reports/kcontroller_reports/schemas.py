@@ -73,12 +73,15 @@ _PLUGIN_CALLS = {
     "situations_with_choice": MapType(_TEXT, _NUMBER),
     "rejected": _NUMBER,
 }
+_NAMED_ENTRY = _struct(kind=_TEXT, names=ArrayType(_TEXT), may_be_unused=BooleanType())
 
 RUN_JSON: Final = _struct(
     schema=_NUMBER,
     seed=_NUMBER,
     controllers=_NUMBER,
-    campaign=_struct(**_strings("name", "file", "sha256")),
+    campaign=_struct(
+        **_strings("name", "file", "sha256"), named=_struct(seeds=_NUMBER, entries=ArrayType(_NAMED_ENTRY))
+    ),
     schedule=_struct(sha256=_TEXT),
     kafka_compat=ArrayType(_TEXT),
     thresholds=MapType(_TEXT, DoubleType()),
@@ -116,7 +119,7 @@ VERDICTS_JSON: Final = _struct(
     failovers=ArrayType(_struct(**_strings("fault", "kind", "mode", "path", "outcome"), elapsed_us=_NUMBER)),
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
-    plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS)),
+    plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS, kind=_TEXT, placed_by_default=_NUMBER)),
     outages=_struct(
         longest=ArrayType(_struct(**_OUTAGE)),
         resolution_us=_NUMBER,

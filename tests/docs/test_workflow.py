@@ -42,8 +42,8 @@ JOBS = WORKFLOW["jobs"] | addition_in(ROOT / "docs/2-other-uses/hunting.md")["jo
 
 
 def step_using(job, action):
-    (step,) = [step for step in JOBS[job]["steps"] if step.get("uses", "").startswith(f"actions/{action}@")]
-    return step
+    """Returns the job's last step with this action."""
+    return [step for step in JOBS[job]["steps"] if step.get("uses", "").startswith(f"actions/{action}@")][-1]
 
 
 def check_out(workspace):
@@ -67,7 +67,7 @@ def shell_command(script, hunted_seeds=1):
     return ["bash", "-ec", script.replace("kcontroller hunt ", f"kcontroller hunt --max-runs {hunted_seeds} ")]
 
 
-def run_job(job, workspace, artifacts, *, campaigns="success"):
+def run_job(job, workspace, artifacts, *, campaigns="success", report_status=0):
     """Runs the steps as GitHub does, for shard 1, which gets one seed. Only the plugin is really installed."""
     workspace.mkdir(exist_ok=True)
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
@@ -88,9 +88,12 @@ def run_job(job, workspace, artifacts, *, campaigns="success"):
         elif action == "actions/download-artifact":
             for name in fnmatch.filter(artifacts, inputs["pattern"]):
                 shutil.copytree(artifacts[name], workspace / inputs["path"] / name)
-        elif action == "actions/cache":  # the first night, so there is nothing to restore
+        elif action in ("actions/cache", "actions/cache/restore"):  # the first night, so there is nothing to restore
             assert inputs["key"].startswith(inputs["restore-keys"])
+        elif action == "actions/cache/save":
             artifacts["cache"] = workspace / inputs["path"]
+        elif "GH_TOKEN" in step.get("env", {}):
+            continue  # it needs GitHub, and has its own test
         elif step.get("run") == "pip install .":
             install(workspace, workspace / "site")
         elif action != "actions/setup-python":
@@ -98,7 +101,8 @@ def run_job(job, workspace, artifacts, *, campaigns="success"):
             done = subprocess.run(
                 command, cwd=workspace, env=env, capture_output=True, text=True, check=False, timeout=scaled(300)
             )
-            assert done.returncode == 0, f"{step['run']}\n{done.stdout}\n{done.stderr}"
+            status = report_status if step["run"].startswith("kcontroller report") else 0
+            assert done.returncode == status, f"{step['run']}\n{done.stdout}\n{done.stderr}"
             assert "does not provide the extra" not in done.stderr
 
 
@@ -112,10 +116,10 @@ def test_every_shell_step_runs_as_written(tmp_path):
     (test,) = starter_files("test_demote.py")
     (tmp_path / "tests" / test.title).write_text(test.text)
     for job in JOBS:
-        run_job(job, tmp_path / job, artifacts, campaigns="failure")  # three shards are lost
+        run_job(job, tmp_path / job, artifacts, campaigns="failure", report_status=4)  # three shards are lost
     assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testsuite").get("tests") == "1"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
-    missing = ["missing runs"] * 2  # only shard 1 of each of the two batches ran
+    missing = ["incomplete night"] * 2  # only shard 1 of each of the two batches ran
     assert sorted(case.get("classname") for case in cases) == ["demote", *missing, "plugins"]
     runs = (tmp_path / "campaigns").glob("runs/*/*/verdicts.json")
     assert ['"name": "demote"' in run.read_text() for run in runs] == [True, True]
@@ -258,6 +262,46 @@ def test_every_shard_is_run_and_reported():
 def test_no_report_is_lost_to_another_night_or_a_rerun():
     assert JOBS["report"]["concurrency"] == {"group": "chaos-store-${{ github.ref }}", "queue": "max"}
     assert all(step_using(job, "upload-artifact")["with"]["overwrite"] for job in JOBS)
+
+
+def test_the_store_is_saved_whenever_the_report_was_written():
+    steps = [step for step in JOBS["report"]["steps"] if step.get("with", {}).get("path") == "store"]
+    restore, save, upload = steps
+    assert save["with"]["key"] == restore["with"]["key"]
+    assert save["if"] == upload["if"] == "${{ !cancelled() && hashFiles('report/summary.json') != '' }}"
+
+
+GH = """gh() {
+  if [ "$1 $2" = "$FAILING" ]; then return 1; fi
+  case "$1 $2" in
+    "api --paginate") printf "$STORES" ;;
+    "run download") echo "$3" ;;
+  esac
+}
+"""
+STORES = r"2026-03-02\t7\n2026-03-03\t5\n2026-03-01\t9\n"
+
+
+@pytest.mark.parametrize(
+    ("is_cached", "stores", "failing", "expected"),
+    [
+        pytest.param(True, STORES, "", (0, ""), id="cached"),
+        pytest.param(False, STORES, "", (0, "5\n"), id="evicted"),
+        pytest.param(False, "", "", (0, ""), id="first night"),
+        pytest.param(False, STORES, "run download", (1, ""), id="failed download"),
+        pytest.param(False, STORES, "api --paginate", (1, ""), id="failed listing"),
+    ],
+)
+def test_an_evicted_store_comes_from_the_newest_artifact(tmp_path, is_cached, stores, failing, expected):
+    (step,) = [step for step in JOBS["report"]["steps"] if step.get("name") == "recover an evicted store"]
+    if is_cached:
+        (tmp_path / "store").mkdir()
+    env = os.environ | {"STORES": stores, "FAILING": failing}
+
+    command = shell_command(GH + step["run"])
+    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
+
+    assert (done.returncode, done.stdout) == expected
 
 
 @pytest.mark.parametrize("job", ["campaigns", "tests"])

@@ -60,7 +60,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "kcontroller report runs shard-*/ -o nightly",
             "kcontroller report runs --store history  # marks failures as new or known",
         ],
-        statuses="0 report written, whatever the verdicts; 2 invalid option or path, 5 no runs found, 6 no Spark",
+        statuses="0 report written, whatever the verdicts; 4 report written, but the latest night is incomplete;\n"
+        "2 invalid option or path, 5 no runs found, 6 no Spark",
     )
 
 
@@ -168,7 +169,16 @@ def _build(request: _Request, document: dict[str, Any]) -> int:
         )
     _warn(report.remarks, document)
     _print_overview(request.out, report, sources.comparisons, document)
-    return ExitCode.OK
+    return _judge(report)
+
+
+def _judge(report: Report) -> ExitCode:
+    """Prints what makes the latest night incomplete. The step summary already has it."""
+    from kcontroller_reports.output.shortfall_text import shortfall_line
+
+    for shortfall in report.shortfalls:
+        print(printable(f"incomplete: {shortfall_line(shortfall)}", 10 * MAX_LENGTH), file=sys.stderr)
+    return ExitCode.UNKNOWN if report.shortfalls else ExitCode.OK
 
 
 def _report_without_runs(

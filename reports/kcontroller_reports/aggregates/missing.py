@@ -54,6 +54,15 @@ class Part:
 
 
 @dataclass(frozen=True, slots=True)
+class Command:
+    """A batch of the latest night, with only the last job of each shard."""
+
+    parts: Sequence[Part]
+    planned: Sequence[tuple[str, Sequence[int]]]  # the name and the seeds of each campaign
+    campaigns: frozenset[str]  # those for which it counts
+
+
+@dataclass(frozen=True, slots=True)
 class _Gap:
     """The runs of one campaign and shard that are absent."""
 
@@ -100,14 +109,10 @@ def missing_runs(
     missing: list[Missing] = []
     skipped: list[Missing] = []
     nightly: Counter[tuple[str, str | None]] = Counter()
-    batches = (
-        batch for its in grouped(parts, lambda part: (part.batch, part.commit)).values() for batch in _batches(its)
-    )
-    for batch in sorted(batches, key=lambda batch: (-batch[0].planned_us, batch[0].batch)):
+    for batch in sorted(_all_batches(parts), key=lambda batch: (-batch[0].planned_us, batch[0].batch)):
         first = batch[0]
-        try:
-            campaigns = [(str(name), parse_seeds(seeds)) for name, seeds in first.campaigns]
-        except (ValueError, TypeError):  # an edited run.json
+        campaigns = _planned(first)
+        if not campaigns:
             continue
         gaps = list(_gaps(batch, campaigns))
         nightly[first.day, first.commit] += sum(gap.runs for gap in gaps if not gap.intended and not first.altered)
@@ -115,6 +120,47 @@ def missing_runs(
             if any(part.given for part in batch) and (its := [gap for gap in gaps if gap.intended == intended]):
                 found.append(_missing(batch, sum(len(seeds) for _, seeds in campaigns), its))
     return tuple(missing), tuple(skipped), nightly
+
+
+def latest_commands(parts: Sequence[Part], pipeline: str | None) -> Iterator[Command]:
+    """Yields the commands of `pipeline`. Without one, yields the newest command that planned each campaign."""
+    batches = _all_batches(part for part in parts if pipeline in (None, part.pipeline))
+    newer = set[str]()
+    for batch in sorted(batches, key=lambda batch: (-max(part.planned_us for part in batch), batch[0].batch)):
+        planned = _planned(batch[0])
+        campaigns = frozenset(name for name, _ in planned) - newer
+        if not campaigns:
+            continue
+        last_job_us = {part.shard: part.planned_us for part in batch}
+        yield Command([part for part in batch if part.planned_us == last_job_us[part.shard]], planned, campaigns)
+        if pipeline is None:
+            newer |= campaigns
+
+
+def lacking_runs(command: Command) -> tuple[Missing | None, Counter[str]]:
+    """Returns the absent runs, except those that an option cut from a campaign that ran, and their number by campaign."""
+    ran = {command.planned[part.campaign][0] for part in command.parts}
+    gaps = []
+    by_campaign = Counter[str]()
+    for gap in _gaps(command.parts, command.planned):
+        is_cut = gap.stopped and gap.campaign in ran
+        if gap.campaign in command.campaigns and not is_cut:
+            gaps.append(gap)
+            by_campaign[gap.campaign] += gap.runs
+    total = sum(len(seeds) for _, seeds in command.planned)
+    return (_missing(command.parts, total, gaps) if gaps else None), by_campaign
+
+
+def _planned(part: Part) -> list[tuple[str, Sequence[int]]]:
+    try:
+        return [(str(name), parse_seeds(seeds)) for name, seeds in part.campaigns]
+    except (ValueError, TypeError):  # an edited run.json
+        return []
+
+
+def _all_batches(parts: Iterable[Part]) -> Iterator[list[Part]]:
+    for its in grouped(parts, lambda part: (part.batch, part.commit)).values():
+        yield from _batches(its)
 
 
 def _batches(parts: Sequence[Part]) -> list[list[Part]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from kcontroller_reports.aggregates.campaigns import CampaignRow
@@ -12,6 +12,7 @@ from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Writes
+from kcontroller_reports.aggregates.shortfalls import Shortfall
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import rounded_beside, shorten, with_plain_options
 from kcontroller_reports.output.campaign_views import view_of
@@ -19,7 +20,8 @@ from kcontroller_reports.output.impact import Impact, build_impact, impact_notes
 from kcontroller_reports.output.limit_cells import LIMIT_MARKS, amount_text, limit_cell, runs_text, worst_text
 from kcontroller_reports.output.loss_lines import count_lost
 from kcontroller_reports.output.setup_labels import own_settings, shared_settings
-from kcontroller_reports.output.status import verdicts
+from kcontroller_reports.output.shortfall_text import shortfall_labels
+from kcontroller_reports.output.status import banner_outcome, verdicts
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Cell, Table, shown
 from pytest_kcontroller.model.wording import pluralize
@@ -73,15 +75,17 @@ class Campaigns:
     details: tuple[CampaignDetails, ...]  # of the first rows
 
 
-def build_campaigns(summary: Summary) -> Campaigns:
+def build_campaigns(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> Campaigns:
     """Returns the table of the current setups: the rows that fail the job, then the user's others, warnings first."""
     rows = current_campaigns(summary)
     own = [row for row in rows if not row.is_builtin]
     builtin = _by_command([row for row in rows if row.is_builtin])
     shown_setups = _setup_labels([*own, *builtin])
-    lines = [_line(row, shown_setups[row.key], view_of(summary, [row])) for row in own]
+    runs = {row.key: _runs(row, _lacks(row, [*own, *builtin], shortfalls)) for row in (*own, *builtin)}
+    lines = [_line(row, shown_setups[row.key], runs[row.key], view_of(summary, [row])) for row in own]
     lines.sort(key=lambda line: not line.warns)
-    lines += [CampaignLine(row.title, shown_setups[row.key], _runs(row)) for row in builtin]
+    lines += [CampaignLine(row.title, shown_setups[row.key], runs[row.key]) for row in builtin]
+    lines += _absent(rows, shortfalls)
     lines.sort(key=lambda line: not line.fails_job)
 
     setups = _setup_labels(rows)
@@ -141,13 +145,38 @@ def _table(lines: Sequence[CampaignLine]) -> Table:
     return Table("Campaigns", columns, lines, source="tables/runs.parquet", warns=lambda line: line.warns)
 
 
-def _runs(row: CampaignRow) -> Cell:
+def _runs(row: CampaignRow, lacks: Sequence[str]) -> Cell:
     counts = verdicts(row.outcomes, row.known)
-    worst, _ = counts[0]
-    return Cell(", ".join(text for _, text in counts), worst)
+    texts = [text for _, text in counts]
+    style = banner_outcome(counts, missing=bool(lacks))
+    return Cell(", ".join([*texts, *lacks]), "unknown" if style == "unfinished" else style)
 
 
-def _line(row: CampaignRow, setup: str, view: Summary) -> CampaignLine:
+def _lacks(row: CampaignRow, rows: Sequence[CampaignRow], shortfalls: Sequence[Shortfall]) -> list[str]:
+    """Returns what makes the row's campaign incomplete. A missing run has no setup, so several rows may share it."""
+    lacks = []
+    for shortfall in shortfalls:
+        for campaign, runs in shortfall.lacking:
+            if _has_runs_of(row, shortfall.batch, campaign):
+                is_shared = sum(_has_runs_of(other, shortfall.batch, campaign) for other in rows) > 1
+                lacks.append(f"{runs} missing over all setups" if is_shared else f"{runs} missing")
+    files = {part.file for part in row.parts}
+    return lacks + shortfall_labels([shortfall for shortfall in shortfalls if files.intersection(shortfall.files)])
+
+
+def _has_runs_of(row: CampaignRow, batch: str, campaign: str) -> bool:
+    return batch in row.batches and row.parts[0].campaign == campaign
+
+
+def _absent(rows: Sequence[CampaignRow], shortfalls: Sequence[Shortfall]) -> Iterator[CampaignLine]:
+    """Yields a row for each planned campaign that has no run."""
+    for shortfall in shortfalls:
+        for campaign, runs in shortfall.lacking:
+            if not any(_has_runs_of(row, shortfall.batch, campaign) for row in rows):
+                yield CampaignLine(campaign, "", Cell(f"{pluralize(runs, 'run')} missing", "unknown"))
+
+
+def _line(row: CampaignRow, setup: str, runs: Cell, view: Summary) -> CampaignLine:
     limits = Tables(view).limits().rows
     on_outage = [limit for limit in limits if limit.limit == _OUTAGE_LIMIT]
     on_loss = [limit for limit in limits if limit.limit in LOSS_LIMITS]
@@ -155,7 +184,7 @@ def _line(row: CampaignRow, setup: str, view: Summary) -> CampaignLine:
     return CampaignLine(
         title=row.title,
         setup=setup,
-        runs=_runs(row),
+        runs=runs,
         outage=_outage(view, on_outage),
         outage_limit=_joined([_beside_figure(limit) for limit in on_outage]),
         lost=_lost(view, on_loss),

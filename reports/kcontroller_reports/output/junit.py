@@ -17,9 +17,11 @@ from xml.etree import ElementTree
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.history_types import Missing
 from kcontroller_reports.aggregates.run import Run
+from kcontroller_reports.aggregates.shortfalls import Shortfall
 from kcontroller_reports.aggregates.summary import Setup
 from kcontroller_reports.output.commands import replay_command
 from kcontroller_reports.output.history_text import missing_text
+from kcontroller_reports.output.shortfall_text import shortfall_line
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
 
@@ -29,7 +31,13 @@ _ATTRIBUTES = {"failure": "failures", "error": "errors", "skipped": "skipped"}
 _IN_MEMORY_BYTES = 1024 * 1024
 
 
-def write_junit(file: IO[bytes], setups: Sequence[Setup], runs: Iterable[Run], missing: Sequence[Missing] = ()) -> None:
+def write_junit(
+    file: IO[bytes],
+    setups: Sequence[Setup],
+    runs: Iterable[Run],
+    missing: Sequence[Missing] = (),
+    shortfalls: Sequence[Shortfall] = (),
+) -> None:
     """Writes one suite per campaign, in one pass over `runs`, which are ordered by campaign and seed.
 
     An element's totals precede its children, so the children wait in a temporary file. Control characters are escaped,
@@ -40,8 +48,12 @@ def write_junit(file: IO[bytes], setups: Sequence[Setup], runs: Iterable[Run], m
     with SpooledTemporaryFile(_IN_MEMORY_BYTES) as suites:
         for campaign, group in groupby(runs, key=lambda run: run.campaign):
             totals += _write_suite(suites, campaign, _named(group, labels))
-        if missing:
-            totals += _write_missing(suites, missing)
+        failing = [shortfall.missing for shortfall in shortfalls]
+        skipped = [("batch", missing_text(gap)) for gap in missing if gap not in failing]
+        totals += _write_messages(suites, "missing runs", "skipped", skipped)
+        without_case = (shortfall for shortfall in shortfalls if shortfall.kind != "unfinished")
+        errors = [(shortfall.kind, shortfall_line(shortfall)) for shortfall in without_case]
+        totals += _write_messages(suites, "incomplete night", "error", errors)
         attributes = _attributes("kcontroller", totals)
         del attributes["skipped"]  # the schema allows it on suites only
         file.write(b"<?xml version='1.0' encoding='utf-8'?>\n")
@@ -58,16 +70,17 @@ def _write_suite(file: IO[bytes], campaign: str, runs: Iterable[tuple[Run, str]]
     return totals
 
 
-def _write_missing(file: IO[bytes], missing: Sequence[Missing]) -> Counter[str]:
-    """Writes a suite with a skipped case for each batch that lacks runs.
-
-    An error would fail a correct pipeline that reports on one shard, or that stops with `--max-seconds`.
-    """
-    totals = Counter(tests=len(missing), skipped=len(missing))
-    suite = ElementTree.Element("testsuite", _attributes("missing runs", totals))
-    for number, gap in enumerate(missing, 1):
-        case = ElementTree.SubElement(suite, "testcase", classname="missing runs", name=f"batch-{number}", time="0.000")
-        ElementTree.SubElement(case, "skipped", message=printable(missing_text(gap)))
+def _write_messages(file: IO[bytes], title: str, element: str, messages: Sequence[tuple[str, str]]) -> Counter[str]:
+    """Writes a suite with a case for each name and message, unless there is none."""
+    if not messages:
+        return Counter()
+    totals = Counter({"tests": len(messages), element: len(messages)})
+    suite = ElementTree.Element("testsuite", _attributes(title, totals))
+    for number, (name, message) in enumerate(messages, 1):
+        case = ElementTree.SubElement(suite, "testcase", classname=title, name=f"{name}-{number}", time="0.000")
+        outcome = ElementTree.SubElement(case, element, message=printable(message))
+        if element == "error":
+            outcome.set("type", Outcome.UNKNOWN)
     ElementTree.indent(suite, level=1)
     file.write(f"  {ElementTree.tostring(suite, encoding='unicode')}\n".encode(errors="xmlcharrefreplace"))
     return totals

@@ -6,12 +6,13 @@ Every count comes with its total, every failure with a cause and a replay comman
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.plugin_calls import added_calls
+from kcontroller_reports.aggregates.shortfalls import Shortfall
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import seconds, shorten, with_plain_options
 from kcontroller_reports.output.campaign_table import OTHER_LIMITS, Campaigns, build_campaigns
@@ -73,7 +74,7 @@ class Overview:
     remarks: tuple[str, ...]
 
 
-def build_overview(summary: Summary) -> Overview:
+def build_overview(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> Overview:
     chosen = replace(summary, setups=with_chosen_labels(current_setups(summary)))
     current = chosen.setups[:SHOWN_SETUPS]
     found = by_cause(findings(summary))
@@ -83,13 +84,13 @@ def build_overview(summary: Summary) -> Overview:
     plugins = Tables(merged)
     recovery = tables.recovery()
     by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
-    campaigns = build_campaigns(summary) if has_several_campaigns(summary) else None
+    campaigns = build_campaigns(summary, shortfalls) if has_several_campaigns(summary) else None
     single = view_of(summary, []) if campaigns else _single_campaign(summary)
     return Overview(
         title=_named("campaign", summary.facts["campaign"]),
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
-        status=build_status(summary, found),
+        status=build_status(summary, found, shortfalls),
         campaigns=campaigns,
         limits=_current_limits(single),
         impact=build_impact(single),

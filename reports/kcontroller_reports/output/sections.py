@@ -48,6 +48,7 @@ class Section:
 class Collected:
     sections: tuple[Section, ...]
     remarks: tuple[str, ...]
+    errors: tuple[str, ...] = ()  # the remarks about exceptions
 
 
 def check_plugins(modules: Sequence[str]) -> None:
@@ -60,6 +61,7 @@ def collect(tables: Mapping[str, DataFrame], modules: Sequence[str] = ()) -> Col
     """Calls the hook of the installed plugins and of `modules`, in the order of their names."""
     sections: list[Section] = []
     remarks: list[str] = []
+    surplus: list[str] = []
 
     def call(hook: pluggy.HookImpl) -> Sequence[object]:
         offers: list[object] = []
@@ -76,11 +78,11 @@ def collect(tables: Mapping[str, DataFrame], modules: Sequence[str] = ()) -> Col
             with _as_remark(hook, f"could not add its section {number}", remarks):
                 sections.append(_section(hook.plugin_name, offer))
         if len(offers) > room:
-            remarks.append(
+            surplus.append(
                 f"the plugin {hook.plugin_name} could not add {len(offers) - room} of its sections: "
                 f"a report has at most {MAX_SECTIONS} from plugins"
             )
-    return Collected(tuple(sections), tuple(remarks))
+    return Collected(tuple(sections), (*remarks, *surplus), tuple(remarks))
 
 
 def _hook(modules: Sequence[str], remarks: list[str]) -> pluggy.HookCaller:

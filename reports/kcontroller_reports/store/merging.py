@@ -35,6 +35,8 @@ _IS_NEW = "info.started is null or write_id = min(write_id) over (partition by c
 class Merged:
     scope: DataFrame
     """The RUN_ROWS to report, as `read_rows` would return them: copies of a run are included."""
+    given: DataFrame | None
+    """The RUN_ROWS of the sources, with copies. None without sources."""
     all: DataFrame
     """Every stored run once: RUN_ROWS, `verdict` and `cause_key`. Select only the columns that you need."""
     added: int
@@ -65,12 +67,14 @@ def merge(store: Store, sources: Sources | None, *, everything: bool = False) ->
 
     runs = [group for group in groups if not group["superseded"] and not group["copy"]]
     stored = sum(group["count"] for group in runs)
-    if everything or given is None:
-        given = without("superseded")
+    scope = given
+    if everything or scope is None:
+        scope = without("superseded")
         given_runs = stored
     tune(store.spark, given_runs, stored)
     return Merged(
-        scope=given.select(*schemas.RUN_ROWS.fieldNames()),
+        scope=scope.select(*schemas.RUN_ROWS.fieldNames()),
+        given=None if given is None else given.select(*schemas.RUN_ROWS.fieldNames()),
         all=without("superseded or copy").drop(*_ROW),
         added=sum(group["count"] for group in runs if write_id and group["new_in"] == write_id),
         stored=stored,

@@ -807,7 +807,7 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
         before = ClassData.of("spark", java, spark_jars(), tmp_path, after=ARCHIVE_AFTER_REPORTS)
     done = command(*[tmp_path / name for name in given], "-o", tmp_path / "out", TMPDIR=str(temporary), **foreign)
 
-    assert done.returncode == 0  # regardless of the verdicts
+    assert done.returncode == 4  # for the killed run, regardless of the verdicts
     assert before.options == (), "not yet"
     now = ClassData.of("spark", java, spark_jars(), tmp_path, after=ARCHIVE_AFTER_REPORTS)
     assert (now.cached is not None and now.cached.stat().st_size > 50_000_000) == keeps
@@ -823,6 +823,7 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
         "TMP/runs/smoke/seed-1/history: there are no history files, so the verdict cannot be verified",
         "TMP/runs/smoke/seed-5: verdicts.json is missing: the run was killed, or is still running; its verdict is unknown",
         "/: cannot be written (Is a directory); report.md is not in the step summary",
+        "incomplete: 1 run of smoke did not finish",
     ]  # fmt: skip
     assert "VERDICT  1 of 5 runs violated · 1 environment · 2 held · 1 did not finish" in done.stdout
     out = tmp_path / "out"
