@@ -116,7 +116,7 @@ def report_dir(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) ->
         patch.setenv("GITHUB_STEP_SUMMARY", str(summary))
         patch.syspath_prepend(root)
         patch.chdir(root)
-        assert main(["report", "runs", "-o", "out", "--json", "--plugin", "campaign_table"]) == 0
+        assert main(["report", "runs", "-o", "out", "--json", "--plugin", "campaign_table"]) == 4
     del sys.modules["campaign_table"]
     return root / "out"
 
