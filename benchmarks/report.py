@@ -144,7 +144,7 @@ def measure(command: Sequence[object], env: dict[str, str] | None = None) -> tup
         status = root.wait()
         output.seek(0)
         errors.seek(0)
-        if status:
+        if status not in (0, 4):  # the copied runs are no complete night
             sys.exit(f"a measured command exited with status {status}:\n{errors.read()[-3000:]}")
         total_s = max(sum(cpu_s.values()), sum(os.times()[2:4]) - waited_s)
         return {"wall_s": wall_s or 0.0, "cpu_s": total_s, "driver_mb": driver_bytes / 1e6}, output.read()

@@ -8,13 +8,13 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, get_args
 
 from pyspark.sql import DataFrame
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.plugin_calls import untested_strategy
-from kcontroller_chaos.evaluation.usage import Usage, Use, uses_of
+from kcontroller_chaos.evaluation.usage import Kind, Usage, Use, uses_of
 from kcontroller_reports.aggregates.figures import aggregate
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history_facts import run_facts
@@ -59,12 +59,14 @@ _CHECKS = f"""transform(filter(result.invariants, i -> array_contains({_NAMED}, 
     'name', i.name, 'verdict', i.verdict, 'seen', if(i.verdict = '{Outcome.NEVER_EXERCISED}', coalesce(i.seen, ''), '')))"""
 # Counts become 0 or 1, so that the runs form few groups.
 _CALLS = """transform(result.plugin_calls, p -> named_struct(
-    'kind', p.kind, 'name', p.name, 'reason', p.reason, 'options', p.options, 'calls', int(p.calls > 0),
-    'rejected', int(p.calls > 0 AND p.rejected <=> p.calls),
-    'placed_by_default', int(coalesce(p.placed_by_default, 0) > 0)))"""
+    'kind', p.kind, 'name', p.name, 'reason', p.reason, 'options', p.options, 'calls', if(p.calls > 0, 1, 0),
+    'rejected', if(p.calls > 0 AND p.rejected = p.calls, 1, 0),
+    'placed_by_default', if(p.placed_by_default > 0, 1, 0)))"""
 _USAGE = f"""to_json(named_struct(
     'named', info.campaign.named, 'invariants', coalesce({_CHECKS}, array()), 'plugin_calls', coalesce({_CALLS}, array())),
     map('ignoreNullFields', 'false'))"""
+_HAS_NAMED = f"""info.campaign.named.seeds IS NOT NULL AND forall(info.campaign.named.entries,
+    e -> e.kind IN {get_args(Kind)} AND get(e.names, 0) IS NOT NULL)"""
 _KEYS = {
     "batch": "info.plan.batch",
     "planned_us": "unix_micros(try_to_timestamp(info.plan.started))",
@@ -74,7 +76,7 @@ _KEYS = {
     "file": "coalesce(info.campaign.file, campaign)",
     "unfinished": f"{outcome_of(VERDICT)} = 'unfinished'",
     "passed": f"{VERDICT} = 'held' OR {VERDICT} = 'violated' AND result.unexpected <=> 'held'",
-    "usage": f"if(info.plan IS NOT NULL AND info.campaign.named.entries IS NOT NULL, {_USAGE}, NULL)",
+    "usage": f"if(info.plan IS NOT NULL AND {_HAS_NAMED}, {_USAGE}, NULL)",
 }
 
 
