@@ -209,12 +209,13 @@ class Night:
     held: int
     known: int  # with expected violations only
     violated: int
-    inconclusive: int  # unknown, environment or unfinished
+    inconclusive: int  # finished as unknown or environment
     missing: int
     reported: bool  # the report covers some of these runs
     commit_url: str | None = None
     job_url: str | None = None
     branch: str | None = None
+    unfinished: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -23,14 +23,18 @@ def nights_of(groups: Iterable[Group], missing: Mapping[tuple[str, str | None], 
     return tuple(_night(its, missing) for its in latest[-MAX_NIGHTS:]) if len(latest) > 1 else ()
 
 
+def _outcome(group: Group) -> str:
+    if group.verdict == Outcome.UNKNOWN and group.cause_key is None:
+        return "unfinished"
+    return "known" if group.known and group.verdict == Outcome.VIOLATED else group.verdict
+
+
 def _night(groups: Sequence[Group], missing: Mapping[tuple[str, str | None], int]) -> Night:
     counts: Counter[str] = Counter()
     day = groups[0].day
     commit = groups[0].commit
     for group in groups:
-        counts["known" if group.known and group.verdict == Outcome.VIOLATED else group.verdict] += (
-            group.runs * group.counted
-        )
+        counts[_outcome(group)] += group.runs * group.counted
     return Night(
         day=day,
         commit=commit,
@@ -38,6 +42,7 @@ def _night(groups: Sequence[Group], missing: Mapping[tuple[str, str | None], int
         known=counts["known"],
         violated=counts[Outcome.VIOLATED],
         inconclusive=counts[Outcome.UNKNOWN] + counts[Outcome.ENVIRONMENT],
+        unfinished=counts["unfinished"],
         missing=missing.get((day, commit), 0),
         reported=any(group.given for group in groups),
         commit_url=last_url(groups, lambda group: group.commit_url),

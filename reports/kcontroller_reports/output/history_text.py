@@ -28,6 +28,11 @@ RULE: Final = (
     f" the same seeds, otherwise Mann-Whitney). Each commit needs {MIN_SEEDS} seeds and the same campaign file."
 )
 APPEARED: Final = ("new", "back again")
+#: The counts of a night, worst first, and what a reader sees for each.
+NIGHT_WORDS = {
+    "violated": "violated", "inconclusive": "inconclusive", "unfinished": "did not finish", "missing": "missing",
+    "known": "known", "held": "held",
+}  # fmt: skip
 _SHOWN_CHANGES = 3
 _SHOWN_SEEDS = 5
 
@@ -110,8 +115,7 @@ def _seeds_text(noun: str, lowest: Sequence[int], count: int) -> str:
 
 def night_text(night: Night) -> str:
     """Returns `2026-03-01, commit 4f2a91c0ff: 1 violated, 2 missing, 5 held`."""
-    names = ("violated", "inconclusive", "missing", "known", "held")
-    counts = ", ".join(f"{count} {name}" for name in names if (count := getattr(night, name)))
+    counts = ", ".join(f"{count} {word}" for name, word in NIGHT_WORDS.items() if (count := getattr(night, name)))
     branch = f" on {shorten(night.branch, 40)}" if night.branch else ""
     return night.day + (f", commit {night.commit[:10]}" if night.commit else "") + f"{branch}: {counts}"
 

@@ -214,7 +214,7 @@ def test_nights_count_each_run_once_and_leave_out_mutants() -> None:
     groups = [*nights("..", "F.u"), group(1, 3, "F", known=True), group(1, 4, "F", altered=True)]
     groups.append(group(1, 0, "F", counted=False))
     _, last = nights_of(groups, {("day 01", "c1"): 3})
-    assert (last.held, last.known, last.violated, last.inconclusive, last.missing) == (1, 1, 1, 1, 3)
+    assert (last.held, last.known, last.violated, last.unfinished, last.missing) == (1, 1, 1, 1, 3)
 
 
 @dataclass

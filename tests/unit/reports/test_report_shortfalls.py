@@ -9,6 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
+from kcontroller_reports.aggregates.history_types import History, Night
 from kcontroller_reports.aggregates.missing import BATCH_US, Part, missing_runs
 from kcontroller_reports.aggregates.shortfalls import Alike, Shortfall, shortfalls
 from kcontroller_reports.aggregates.summary import StoreCounts
@@ -130,6 +131,15 @@ def test_the_banner_is_amber_and_gives_the_reason(found):
     page = page_html(content, build_overview(content, [found]))
     assert '"--worst: var(--unknown)"' in page
     assert shortfall_text(found)[-8:] in page
+
+
+def test_a_killed_run_has_one_name_on_the_whole_page():
+    night = Night("2026-03-01", None, held=1, known=0, violated=0, inconclusive=0, missing=0, reported=True)
+    nights = night, replace(night, day="2026-03-02", unfinished=1)
+    content = summary((RUN, replace(RUN, verdict="unknown", unfinished=True)), history=History(nights=nights))
+    page = page_html(content, build_overview(content))
+    assert "2026-03-02: 1 did not finish, 1 held" in page
+    assert ">unfinished<" not in page
 
 
 def test_a_new_store_says_that_its_history_starts_here():
