@@ -212,7 +212,7 @@ def test_junit_has_case_per_run_with_seed_schedule_and_parts(report_dir: Path) -
     root = ElementTree.parse(report_dir / "junit.xml").getroot()
     cases = {case.get("name"): case for case in root.iter("testcase")}
 
-    assert (root.get("tests"), root.get("failures"), root.get("errors")) == ("2", "1", "1")
+    assert (root.get("tests"), root.get("failures"), root.get("errors")) == ("3", "1", "2")  # one for the plugin
     assert cases["seed-1"].get("classname") == printable(MARKUP.replace("/", "_"))
     values = dict(line.split("=", 1) for line in cases["seed-1"].findtext("system-out", "").splitlines())
     assert values.pop("kc.schedule").endswith("schedule.jsonl")
