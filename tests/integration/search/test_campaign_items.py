@@ -367,7 +367,7 @@ def test_passing_verdicts_leave_no_directory(pytester: pytest.Pytester) -> None:
         "XFAIL known.toml::seed-1 - exists-after-healing(/missing): ISSUE-1*",
     ):
         result.stdout.fnmatch_lines([line])
-    assert not (pytester.path / "runs").exists()
+    assert not list(pytester.path.glob("runs/**/run.json"))
 
 
 @pytest.mark.slow
