@@ -23,7 +23,7 @@ import pytest_kcontroller
 ROOT = Path(__file__).parents[2]
 DATA = ROOT / "tests" / "data" / "recorded_runs"
 _EVALUATED_FILES = ("run.json", "*.jsonl", "history/*")
-_DROPPED_KEYS = ("ancestors", "branch", "commit_url", "job_url", "pipeline")
+_DROPPED_KEYS = ("ancestors", "branch", "commit_url", "edited", "job_url", "pipeline")
 
 
 def read_expected():

@@ -19,6 +19,8 @@ from pytest_kcontroller.model.situations import PLACED_BY_DEFAULT
 
 EXPLORE = "builtin:explore"
 _CAUSE = "the default strategy placed an initial topic"
+EXCUSED = Verdict.of(0, _CAUSE)
+"""Reports recognise it in stored runs by its text."""
 _KEPT = (Outcome.HELD, Outcome.NEVER_EXERCISED)
 
 
@@ -32,10 +34,7 @@ def excuse_user_invariants(
 
     own = {invariant.name for invariant in invariants if is_user_rule(invariant)}
     doubtful = [entry for entry in entries if entry["name"] in own and entry["verdict"] not in _KEPT]
-    excused = {
-        entry["name"]: Verdict.of(0, _CAUSE).entry(entry["name"], entry["kind"], entry["expected"])
-        for entry in doubtful
-    }
+    excused = {entry["name"]: EXCUSED.entry(entry["name"], entry["kind"], entry["expected"]) for entry in doubtful}
     return [excused.get(entry["name"], entry) for entry in entries], [_note(entry) for entry in doubtful]
 
 

@@ -12,6 +12,7 @@ import subprocess
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote, urlsplit
 
 from kcontroller_chaos.history.rundir import utc_timestamp
@@ -84,10 +85,11 @@ MARKERS = ("CI", *(service.marker for service in _SERVICES))
 """The variables that reveal a CI job."""
 
 
-def provenance() -> dict[str, str | None]:
+def provenance() -> dict[str, Any]:
     """Returns these keys of run.json: `commit`, `committed`, `commit_url`, `job_url` and `pipeline`.
 
-    With a commit, it adds `branch` and `ancestors`. Raises UsageError if `KC_COMMIT` is not a hash.
+    With a commit, it adds `branch` and `ancestors`, and `edited` if that is true.
+    Raises UsageError if `KC_COMMIT` is not a hash.
     """
     service = next((candidate for candidate in _SERVICES if os.environ.get(candidate.marker)), _NO_SERVICE)
     given = os.environ.get(COMMIT_VARIABLE, "").strip().lower()
@@ -106,12 +108,13 @@ def provenance() -> dict[str, str | None]:
     if commit and of_service.startswith(commit):  # otherwise the checkout may be of another repository
         commits_url = web_url(_fill(service.commits_url)) or _commits_url(_fill(service.remote))
         branch = _fill(service.branch).removeprefix("refs/heads/").removeprefix("origin/")
-    if committed and not branch and commit == _resolve(directory, "HEAD")[0]:
+    is_checked_out = committed is not None and commit == _resolve(directory, "HEAD")[0]
+    if is_checked_out and not branch:
         branch = _git(directory, "branch", "--show-current").output
     if committed and not commits_url:
         commits_url = _commits_url(_git(directory, "config", "--get", "remote.origin.url").output)
 
-    facts = {
+    facts: dict[str, Any] = {
         "commit": commit,
         "committed": committed,
         "commit_url": commits_url and f"{commits_url}/{commit}",
@@ -125,6 +128,12 @@ def provenance() -> dict[str, str | None]:
     for key, value in facts.items():
         if of_caller.get("commit") == commit or key in ("job_url", "pipeline"):
             facts[key] = value or of_caller.get(key, value)
+    if of_caller:
+        is_edited = of_caller.get("commit") == commit and bool(of_caller.get("edited"))
+    else:
+        is_edited = is_checked_out and _is_edited(directory)
+    if is_edited:
+        facts["edited"] = True
     return facts
 
 
@@ -170,6 +179,14 @@ def _in_checkout() -> bool:
     if directory is None:
         return False
     return any(os.path.lexists(folder / ".git") for folder in (directory, *directory.parents))
+
+
+def _is_edited(directory: Path | None) -> bool:
+    """Whether a tracked file may differ from HEAD. That does not count in CI, where jobs often edit a version."""
+    if _in_ci():
+        return False
+    status = _git(directory, "--no-optional-locks", "status", "--porcelain", "--untracked-files=no")
+    return bool(status.output or status.error)
 
 
 def _in_ci() -> bool:

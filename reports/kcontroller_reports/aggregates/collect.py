@@ -20,9 +20,10 @@ from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME, Consequence,
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history import build_history
-from kcontroller_reports.aggregates.history_types import CampaignHistory, GroupedHistory, History, Origin
+from kcontroller_reports.aggregates.history_types import GroupedHistory, History, Origin
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
+from kcontroller_reports.aggregates.origins import Owners
 from kcontroller_reports.aggregates.outages import summarize_outages
 from kcontroller_reports.aggregates.plugin_calls import sum_plugin_calls
 from kcontroller_reports.aggregates.records import sum_records
@@ -49,7 +50,6 @@ from pytest_kcontroller.model.workload_target import is_workload_target
 
 _EXAMPLE = f"struct({', '.join(RUN_FIELDS)})"
 _Origins = Mapping[tuple[str, ...], Origin]
-_Owners = Mapping[tuple[str, str | None], str]
 
 
 def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> tuple[Summary, list[Run]]:
@@ -72,12 +72,11 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
     service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
-    history, by_campaign = histories.result()
+    history, owners = histories.result()
     setups = _newest_first(summary.setups, history)
-    summary = replace(summary, setups=setups, history=history, history_by_campaign=by_campaign)
+    summary = replace(summary, setups=setups, history=history)
     campaign_figures = _campaign_figures(runs, summary, threads)
-    origins = {origin.key: origin for origin in summary.failure_history.origins}
-    owners = by_campaign.owners if by_campaign else {}
+    origins = {origin.key: origin for origin in history.by_site.origins}
     failures = _ordered([(_failure(row, origins, owners), row) for row in found], summary.setups)
     failures = _examples_first(failures, origins)
     shown = failures[:SHOWN_FAILURES]
@@ -87,7 +86,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         failures=tuple(failure for failure, _ in failures),
         failures_by_cause=_failures_by_cause(runs, found, summary.setups),
         stored_failures=_stored_failures(
-            runs if stored is None else stored, summary.failure_history, owners, [failure for failure, _ in failures]
+            runs if stored is None else stored, history.by_site, owners, [failure for failure, _ in failures]
         ),
         failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
         recovery=recovery,
@@ -130,7 +129,7 @@ def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> C
     )
 
 
-def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> tuple[History, CampaignHistory | None]:
+def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> tuple[History, Owners]:
     commits = summary.facts["commit"]
     one_commit = list(commits.values()) in ([], [summary.total])
     one_day = len({start[:10] for start in summary.started}) < 2
@@ -151,7 +150,7 @@ def _failures_by_cause(runs: DataFrame, by_site: Sequence[Row], setups: Sequence
 
 
 def _stored_failures(
-    stored: DataFrame, history: GroupedHistory, owners: _Owners, reported: Sequence[Failure]
+    stored: DataFrame, history: GroupedHistory, owners: Owners, reported: Sequence[Failure]
 ) -> tuple[Failure, ...]:
     """Describes the open failures that the `reported` ones lack. Most reports need no query."""
     described = {(failure.setup_key, *failure.key[1:]) for failure in reported}
@@ -218,7 +217,7 @@ def _values(kind: Any, row: Row, /, **given: Any) -> dict[str, Any]:
     return {field.name: given[field.name] if field.name in given else row[field.name] for field in fields(kind)}
 
 
-def _failure(row: Row, origins: _Origins, owners: _Owners) -> Failure:
+def _failure(row: Row, origins: _Origins, owners: Owners) -> Failure:
     first, *rest = [entry.asDict() for entry in row["violations"] or ()] or [{}]
     until = first.get("began_us")
     applied = sorted(
@@ -238,7 +237,7 @@ def _failure(row: Row, origins: _Origins, owners: _Owners) -> Failure:
             for name in ("cause", "cause_key", "setup_key", "runs", "known", "site", "line", "invocation")
         },
         "example": run_of(row["example"]),
-        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected")},
+        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected", "known_reason")},
         "parts": row["example"]["parts"].asDict(),
         "faults": tuple(name for _, _, name in applied),
         "consequences": tuple(consequences),

@@ -27,6 +27,9 @@ class Evidence:
     proven: int  # the mask of its proven ancestors
     failed: set[Seed] = field(default_factory=set)
     passed: set[Seed] = field(default_factory=set)
+    excused: set[tuple[str, int]] = field(default_factory=set)  # failing seeds, unless they failed later here
+    excused_runs: int = 0
+    excused_nights: set[str] = field(default_factory=set)
     failed_runs: int = 0
     passed_runs: int = 0
     failed_nights: set[str] = field(default_factory=set)
@@ -48,11 +51,10 @@ class Episode:
 
     deterministic: bool
     before: Sequence[Evidence]  # the passing revisions since the previous episode's last bad one
-    edits_are_local: bool = False  # a pass after an edit of one campaign's file is no evidence for another campaign
     bad: list[Evidence] = field(default_factory=list)
     after: list[Evidence] = field(default_factory=list)  # the passing revisions since the last bad one
     fix: Absence | None = None
-    """Ends the episode, but is not conclusive if the ancestry is unknown or a schedule changed."""
+    """Ends the episode, but is not conclusive if the ancestry is unknown, a schedule changed or a seed is excused."""
     proved_at: Revision | None = None  # the revision that completed the evidence for `fix`
     flaky: bool = False
     _failed: Counter[Seed] = field(default_factory=Counter)  # by the number of bad revisions
@@ -65,7 +67,7 @@ class Episode:
             not self.deterministic and not self._recovered.isdisjoint(evidence.failed)
         )
         for since in (*self.after, evidence):
-            self._failed_last -= seed_numbers(since.passed)
+            self._failed_last -= seed_numbers(since.passed) | since.excused
         self._failed_last |= seed_numbers(evidence.failed)
         self._failed.update(evidence.failed)
         self._passed.update(evidence.passed)
@@ -106,16 +108,32 @@ class Episode:
                     self.fix = replace(self.fix, conclusive=False, ancestry_unknown=True)
                 return
         if untested:
-            self._close_rescheduled(untested)
+            self._close_unproven(untested)
 
-    def _close_rescheduled(self, untested: set[Seed]) -> None:
-        """Ends the episode without a proof if these seeds passed with other schedules: theirs may never run again."""
-        waiting = seed_numbers(untested) | self._failed_last
+    def _close_unproven(self, untested: set[Seed]) -> None:
+        """Ends the episode without a proof if these seeds are excused or passed with other schedules.
+
+        No later run may be able to give a proof.
+        """
+        last = self.bad[-1]
+        failing = seed_numbers(untested) | self._failed_last
+        excused = failing & last.excused
+        waiting = failing - excused
+        if not waiting:
+            at = last.revision
+            day = max(last.excused_nights)
+            self.fix = Absence(at.commit, day, last.excused_runs, at.url, conclusive=False, excused=True)
+            self.proved_at = at
+            return
         for evidence in self.after:
             waiting -= seed_numbers(evidence.passed)
+            excused |= waiting & evidence.excused
+            waiting -= excused
             if not waiting:
-                absence = self._absence(evidence, self.bad[-1], same_seeds=True)
-                self.fix = replace(absence, conclusive=False, changed=(*absence.changed, "schedule"))
+                absence = self._absence(evidence, last, same_seeds=True)
+                schedule = ["schedule"] if seed_numbers(untested) - excused else []
+                changed = (*absence.changed, *schedule)
+                self.fix = replace(absence, conclusive=False, changed=changed, excused=bool(excused))
                 self.proved_at = evidence.revision
                 return
 
@@ -183,7 +201,7 @@ class Episode:
     def _seeds_to_pass(self) -> set[Seed]:
         """The failing seeds of the last bad revision or, after an edit, of each campaign's last runs."""
         last = self.bad[-1]
-        if not (self.edits_are_local and self.after and "campaign file" in _changed(last, self.after[0])):
+        if not (self.after and "campaign file" in _changed(last, self.after[0])):
             return set(last.failed)
         seeds: set[Seed] = set()
         for evidence in self.bad:
@@ -218,13 +236,14 @@ class Episode:
         return _unlikely(failed, ran, passes)
 
     def _absence(self, since: Evidence, last_bad: Evidence, *, same_seeds: bool) -> Absence:
-        runs = sum(evidence.passed_runs for evidence in self.after[self.after.index(since) :])
+        runs = sum(later.passed_runs + later.excused_runs for later in self.after[self.after.index(since) :])
         at = since.revision
-        return Absence(at.commit, min(since.passed_nights), runs, at.url, same_seeds, changed=_changed(last_bad, since))
+        day = min(since.passed_nights or since.excused_nights)
+        return Absence(at.commit, day, runs, at.url, same_seeds, changed=_changed(last_bad, since))
 
 
-def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool, edits_are_local: bool) -> list[Episode]:
-    """Splits the revisions, each an ancestor of the next, into episodes. Each revision has a run that passed or failed."""
+def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool) -> list[Episode]:
+    """Splits the revisions, each an ancestor of the next, into episodes. Each has a run that is evidence."""
     episodes: list[Episode] = []
     for number, evidence in enumerate(timeline):
         if not evidence.failed:
@@ -234,9 +253,8 @@ def episodes_of(timeline: Sequence[Evidence], *, deterministic: bool, edits_are_
         if episodes:
             episodes[-1].close()
         if not episodes or episodes[-1].fix:
-            episodes.append(
-                Episode(deterministic, episodes[-1].after if episodes else timeline[:number], edits_are_local)
-            )
+            before = episodes[-1].after if episodes else timeline[:number]
+            episodes.append(Episode(deterministic, [earlier for earlier in before if earlier.passed]))
         episodes[-1].add_bad(evidence)
     if episodes:
         episodes[-1].close()

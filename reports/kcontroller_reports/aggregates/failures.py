@@ -88,8 +88,9 @@ class Failure:
     line: str = ""  # see `sites.py`
     canonical_line: str = ""  # as in its origin
     campaigns: tuple[tuple[str, str, int], ...] = ()  # each campaign's name and file, and its number of these runs
-    owner: str | None = None  # see `CampaignHistory`
+    owner: str | None = None  # the `campaign` of its origin
     since: str | None = None  # the first bad revision, if it has an owner
+    known_reason: str | None = None  # why the example's campaign expects it, and until when
 
     @property
     def bug(self) -> str:
@@ -118,7 +119,7 @@ _VIOLATIONS = """sort_array(transform(
         coalesce(i.known != '', false) AS known, i.kind <=> 'liveness' AS liveness,
         i.began_us IS NULL OR i.name IN ('max_records_lost', 'max_offsets_rewritten') AS untimed,
         i.began_us AS began_us, i.name AS invariant, i.kind AS kind, i.expected AS expected, i.seen AS seen,
-        i.`where` AS `where`, i.witness AS witness)))"""
+        i.`where` AS `where`, i.witness AS witness, nullif(i.known, '') AS known_reason)))"""
 _WITNESS = "get(violations, 0).witness"
 _IS_KNOWN = "(known IS NOT NULL OR get(violations, 0).known <=> true)"
 _EXAMPLE_ORDER = f"{_IS_KNOWN}, damage IS NOT NULL, campaign, seed, run, directory, started"

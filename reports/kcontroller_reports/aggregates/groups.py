@@ -80,6 +80,8 @@ class Group:
     trials: Sequence[Sequence[int]] = ()  # each run's seed, the hash of its schedule, and its start
     invocation: str | None = None  # see `flags.py`; None if the campaign never failed
     missed_limits: Sequence[str] = ()  # those of `violated` that are limits, unless the campaign expects that
+    excused: Sequence[str] = ()  # like `held`; invariants that these runs cannot violate, see `evaluation/fallback.py`
+    edited: bool = False  # a tracked file differed from `commit`
 
     @property
     def revision(self) -> str:
@@ -130,6 +132,19 @@ class Group:
         if is_invariant:
             return self.sound and failure.cause in self.held and not self.hides(failure)
         return self.sound and (self.verdict == Outcome.HELD or failure.verdict != Outcome.VIOLATED)
+
+    def is_excused(self, failure: FailureKey) -> bool:
+        return self.sound and failure.cause in self.excused
+
+
+def is_shared_name(campaign: Sequence[Group]) -> bool:
+    """Whether different files had the name of this campaign at one revision."""
+    for its in grouped(campaign, lambda group: group.revision).values():
+        files = {group.campaign_file for group in its}
+        texts = {group.campaign_sha256 for group in its}
+        if len(files) > 1 and len(texts) > 1:
+            return True
+    return False
 
 
 def grouped(items: Iterable[V], key: Callable[[V], K]) -> dict[K, list[V]]:

@@ -10,15 +10,10 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
-from kcontroller_reports.aggregates.history_types import CampaignHistory, Flaky, History
+from kcontroller_reports.aggregates.history_types import Flaky, History
 from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
 from kcontroller_reports.aggregates.nights import nights_of
-from kcontroller_reports.aggregates.origins import (
-    history_by_campaign,
-    history_by_site,
-    released_history_by_key,
-    released_history_by_setup,
-)
+from kcontroller_reports.aggregates.origins import Owners, history_by_site, owners_of
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.aggregates.trends import MAX_TRENDS, trend_of, trend_rows
 from kcontroller_reports.spark.cluster import is_local
@@ -29,15 +24,15 @@ _HELD, _VIOLATED = (f"verdict = '{verdict}'" for verdict in (Outcome.HELD, Outco
 
 def build_history(
     all_rows: DataFrame, scope_rows: DataFrame, *, failed: bool = True, revisions: bool = True, plans: bool = True
-) -> tuple[History, CampaignHistory | None]:
-    """Returns the history of `scope_rows` within `all_rows`, and their `history_by_campaign`, in one query.
+) -> tuple[History, Owners]:
+    """Returns the history of `scope_rows` within `all_rows`, and the owners of their violations, in one query.
 
     Both arguments are run rows without duplicates.
     The caller can save work: `failed` is False if every run in scope held, `revisions` is False if all runs have the
     same commit and day, and `plans` is False if no planned run can be missing.
     """
     if not (failed or revisions or plans):
-        return History(), None
+        return History(), {}
     facts = run_facts(all_rows, scope_rows)
     parts = {}
     if failed or revisions:
@@ -51,7 +46,8 @@ def build_history(
         parts["flaky"] = _first(flaky_rows(facts), MAX_FLAKY, order)
     if revisions:
         parts["ancestors"] = ancestor_rows(all_rows)
-        parts["trend"] = _first(trend_rows(facts), MAX_TRENDS, "altered, latest DESC, given DESC, campaign, base_setup")
+        trend = trend_rows(facts.where("NOT edited"))
+        parts["trend"] = _first(trend, MAX_TRENDS, "altered, latest DESC, given DESC, campaign, base_setup")
     try:
         rows = _collect_together(parts)
     finally:
@@ -60,36 +56,33 @@ def build_history(
     jobs = [Part(**row.asDict()) for row in rows.get("parts", ())]
     planned = {(name, job.planned_us) for job in jobs for name, _ in filter(None, job.campaigns)}
     tested = Revisions(groups, rows.get("ancestors", ()), planned)
-    origins, gone = released_history_by_setup(groups, tested)
     missing, skipped, nightly = missing_runs(jobs)
     flaky, trends = (sorted(rows.get(name, ()), key=lambda row: row["rank"]) for name in ("flaky", "trend"))
     lines = (trend_of(row, tested.ancestry, tested.tip(tested.last)) for row in trends if tested.last)
     history = History(
-        origins=origins,
         flaky=tuple(map(_flaky, flaky)),
         flaky_omitted=_omitted(flaky),
         trends=tuple(line for line in lines if len(line.points) > 1),
         trends_omitted=_omitted(trends),
-        gone=gone,
         nights=nights_of(groups, nightly),
         missing=missing,
         skipped=skipped,
         commits=tested.commits,
-        by_setup_key=released_history_by_key(groups, tested),
         by_site=history_by_site(groups, tested),
         branch=tested.branch,
     )
-    return history, history_by_campaign(groups, tested)
+    return history, owners_of(groups, tested)
 
 
 def flaky_rows(facts: DataFrame) -> DataFrame:
     """Returns one row per seed of the report whose identical runs both held and were violated.
 
-    Runs that do not record their campaign file and schedule are not known to be identical.
+    Runs that are edited, or do not record their campaign file and schedule, are not known to be identical.
     """
     recorded = ("seed", "campaign_sha256", "schedule_sha256")
+    has_all = " AND ".join(f"{name} IS NOT NULL" for name in recorded)
     return (
-        facts.where(f"({_HELD} OR {_VIOLATED}) AND " + " AND ".join(f"{name} IS NOT NULL" for name in recorded))
+        facts.where(f"({_HELD} OR {_VIOLATED}) AND NOT edited AND {has_all}")
         .groupBy("campaign", "setup", "altered", "revision", "version", *recorded)
         .agg(
             F.expr("count_if(counted) AS runs"),

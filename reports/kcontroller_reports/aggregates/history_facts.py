@@ -7,6 +7,7 @@ from pyspark.sql import functions as F
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue.limits import LOSS_LIMIT
+from kcontroller_chaos.evaluation.fallback import EXCUSED
 from kcontroller_reports.aggregates.failures import CAUSE_KEY, LIMIT_NAMES_SQL
 from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.sites import message_sql, own_line_sql, site_sql, trace_sql
@@ -26,10 +27,12 @@ _UNEXPECTED_LIMITS = f"""coalesce(zip_with(result.invariants.name, result.invari
     (name, known) -> if(name IN ({LIMIT_NAMES_SQL}) AND coalesce(known, '') = '', name, '')), array())"""
 _LOSS_LIMIT_HELD = f"if(result.records.lost = 0, array('{LOSS_LIMIT.name}'), array())"
 """A run that meets the default of this limit has no entry for it."""
+_EXCUSED = f"""coalesce(array_compact(zip_with(result.invariants.name, result.invariants.seen,
+    (name, seen) -> if(seen = '{EXCUSED.seen}', name, NULL))), array())"""
 _KEYS = (
     "base_setup", "setup", "campaign", "commit", "day", "verdict", "cause_key", "violated", "held", "counted", "given",
     "sound", "known", "altered", "simulated", "plugins", "campaign_sha256", "campaign_file", "branch", "pipeline",
-    "setup_key", "platform", "sites", "lines", "traces", "invocation",
+    "setup_key", "platform", "sites", "lines", "traces", "invocation", "excused", "edited",
 )  # fmt: skip
 
 
@@ -66,8 +69,9 @@ def group_rows(facts: DataFrame) -> DataFrame:
     ever_violated = f"flatten(concat(collect_set(violated) {campaign}, collect_set(violated) {file}))"
     return (
         facts.selectExpr(
-            "* EXCEPT (held)",
+            "* EXCEPT (held, excused)",
             f"array_intersect(held, {ever_violated}) AS held",
+            f"array_intersect(excused, {ever_violated}) AS excused",
             f"count(cause_key) {campaign} + count(cause_key) {file} > 0 AS troubled",
         )
         .withColumn("invocation", F.expr("if(troubled, to_json(invocation), NULL)"))
@@ -126,6 +130,8 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         f"if({verdict} = 'violated', {_of_witnesses(message_sql('w'))}, array()) AS messages",
         f"if({verdict} = 'violated', array_intersect({_invariants('violated')}, {_UNEXPECTED_LIMITS}), array()) AS limits",
         f"array_union({_invariants('held')}, {_LOSS_LIMIT_HELD}) AS held",
+        f"{_EXCUSED} AS excused",
+        "info.edited <=> true AS edited",
         f"coalesce({verdict} IN ('held', 'violated') AND NOT {UNFINISHED} AND {_FAULTS_WORKED}, false) AS sound",
         "coalesce(size(result.expected) > 0, false) AS known",
         f"coalesce(NOT {UNFINISHED} AND result.unexpected != 'held', false) AS failed",

@@ -5,23 +5,24 @@ A *revision* is a commit, or a day (UTC) for runs without one. Every URL is http
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass, field
-from typing import Literal
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
 
 from kcontroller_reports.aggregates.sites import bug_key
 from kcontroller_reports.aggregates.trends import Trend
 
 State = Literal["first seen", "new", "still failing", "back again", "flaky", "fixed", "not seen", "past"]
 """`first seen`: no earlier run could have shown the failure. `not seen`: absent since, but no fix is proven."""
-BEFORE_OWNER = "\0"
-"""Separates a configuration from the owner of its failures. Only a `CampaignHistory` has it, so no report does."""
 
 
-def split_owner(configuration: str) -> tuple[str, str]:
-    """Returns the configuration without its owner, and that owner or an empty string."""
-    shared, _, owner = configuration.partition(BEFORE_OWNER)
-    return shared, owner
+class Identity(NamedTuple):
+    """Identifies a failure across commits and defaults."""
+
+    configuration: str
+    campaign: str  # as in `Origin`
+    verdict: str
+    cause: str
+    bug: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +48,7 @@ class Absence:
     conclusive: bool = True  # by `same_seeds`, or because so many runs would rarely miss the failure
     changed: tuple[str, ...] = ()  # what differs from the nearest bad revision: `plugins`, `campaign file`, `schedule`
     ancestry_unknown: bool = False  # the only reason why it is not `conclusive`
+    excused: bool = False  # a failing seed can no longer violate the invariant
 
     @property
     def ends_failure(self) -> bool:
@@ -76,7 +78,7 @@ class Occurrence:
 
 @dataclass(frozen=True, slots=True)
 class Origin:
-    """Since when a failure occurs. `setup`, `verdict` and `cause_key` identify the failure in the report.
+    """Since when a failure occurs. `setup`, `campaign`, `verdict`, `cause_key`, `site` and `line` identify it in the report.
 
     The `first_*` fields describe its first occurrence ever. `first_bad` and `last_held` enclose the start of the
     episode that the report's runs belong to.
@@ -108,13 +110,14 @@ class Origin:
     setup_key: str = ""
     failed_day: str = ""  # of the episode's first failing run, at any commit
     outside_git: bool = False  # identical runs held and later only failed, so there is no `broke_in`
-    # Only `by_site` has the following.
     site: str = ""
     configuration: str = ""
     hidden: Revision | None = None  # from here on, a failing seed fails at another site, which may hide this one
     line: str = ""  # the text of the failing line in the user's code
     similar: str = ""  # where an earlier failure occurred that may be the same bug; then no range is certain
     canonical_line: str = ""  # another spelling of `line` that identifies the failure, if there is one
+    campaign: str = ""  # that a violation without a site belongs to: its last name, with its file if two share that
+    edited: bool = False  # only runs with uncommitted edits showed it, so it names no commit
 
     @property
     def bug(self) -> str:
@@ -127,18 +130,16 @@ class Origin:
     @property
     def key(self) -> tuple[str, ...]:
         """Equals the `key` of its failure."""
-        _, owner = split_owner(self.configuration)
-        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line), owner
+        return self.setup, self.verdict, self.cause_key, bug_key(self.site, self.line), self.campaign
 
     @property
-    def identity(self) -> tuple[str, str, str, str]:
-        """Identifies the failure across commits and defaults."""
-        return self.configuration or self.setup_key, self.verdict, self.cause_key, self.bug
+    def identity(self) -> Identity:
+        return Identity(self.configuration or self.setup_key, self.campaign, self.verdict, self.cause_key, self.bug)
 
 
 @dataclass(frozen=True, slots=True)
 class Gone:
-    """A failure that the report's last revision no longer has. `setup` has no commit and no plugin versions."""
+    """A failure that the report's last revision no longer has. `setup` is its configuration."""
 
     setup: str
     verdict: str
@@ -149,10 +150,15 @@ class Gone:
     gone: Absence  # the first revision without it, and the runs since `last_bad`
     broke_in: CommitRange | None = None
     fixed_in: CommitRange | None = None
-    site: str = ""  # only in `by_site`, where `setup` is a configuration
+    site: str = ""
     line: str = ""  # as in `Origin`
     failed_day: str = ""  # as in `Origin`
     canonical_line: str = ""  # as in `Origin`
+    campaign: str = ""  # as in `Origin`
+
+    @property
+    def identity(self) -> Identity:
+        return Identity(self.setup, self.campaign, self.verdict, self.cause_key, self.bug)
 
     @property
     def bug(self) -> str:
@@ -170,6 +176,7 @@ class Retest:
     inconclusive_seeds: tuple[int, ...]
     not_run: int
     not_run_seeds: tuple[int, ...]
+    edited: bool = False  # all inconclusive seeds ran with uncommitted edits
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,18 +193,11 @@ class OpenFailure:
 
 @dataclass(frozen=True, slots=True)
 class GroupedHistory:
-    """The history of failures by `setup_key` or by site. `open` also covers stored runs that the report was not given."""
+    """The history of failures. `open` also covers stored runs that the report was not given."""
 
-    origins: tuple[Origin, ...]
-    gone: tuple[Gone, ...]
+    origins: tuple[Origin, ...] = ()
+    gone: tuple[Gone, ...] = ()  # fixed ones first
     open: tuple[OpenFailure, ...] = ()
-
-
-@dataclass(frozen=True, slots=True)
-class CampaignHistory(GroupedHistory):
-    """The history that people read. A violation without a site belongs to one campaign, which is its *owner*."""
-
-    owners: Mapping[tuple[str, str | None], str] = field(default_factory=dict)  # by a run's campaign name and file
 
 
 @dataclass(frozen=True, slots=True)
@@ -254,32 +254,23 @@ class Flaky:
 class History:
     """The `omitted` fields count what exceeds the limits."""
 
-    origins: tuple[Origin, ...] = ()
     flaky: tuple[Flaky, ...] = ()
     flaky_omitted: int = 0
     trends: tuple[Trend, ...] = ()
     trends_omitted: int = 0
-    gone: tuple[Gone, ...] = ()  # fixed ones first
     nights: tuple[Night, ...] = ()  # the last 30, oldest first; empty if there is only one
     missing: tuple[Missing, ...] = ()  # of the report's batches, newest first
     skipped: tuple[Missing, ...] = ()  # runs that a job was meant to skip, as with --fail-fast; not missing
     commits: tuple[str, ...] = ()  # of the report's runs, the last tested one last; may be empty if there is only one
-    by_setup_key: GroupedHistory | None = None
-    by_site: GroupedHistory | None = None
+    by_site: GroupedHistory = GroupedHistory()
     branch: str | None = None  # that `by_site` follows
-
-    @property
-    def grouped(self) -> GroupedHistory:
-        """The most detailed history of summary.json."""
-        return self.by_site or GroupedHistory(self.origins, self.gone)
 
     @property
     def missing_runs(self) -> int:
         return sum(gap.runs for gap in self.missing)
 
     def origin(self, setup: str, verdict: str, cause_key: str) -> Origin | None:
-        """Returns the origin of a failure, or None if its runs have no readable start."""
+        """Returns the newest origin of a cause, or None if its runs have no readable start."""
         key = (setup, verdict, cause_key)
-        return next(
-            (origin for origin in self.origins if (origin.setup, origin.verdict, origin.cause_key) == key), None
-        )
+        alike = (origin for origin in self.by_site.origins if (origin.setup, origin.verdict, origin.cause_key) == key)
+        return max(alike, key=lambda origin: (origin.new, origin.first_day), default=None)

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Literal
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.edits import EditedEpisode, edited_episode
 from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, seed_numbers, state_of
 from kcontroller_reports.aggregates.groups import FailureKey, Group, Seed, grouped, last_url
 from kcontroller_reports.aggregates.history_types import (
@@ -26,13 +27,13 @@ MAX_SEEDS = 20
 
 
 class Lineage:
-    """The runs of one setup or configuration at all revisions.
+    """The runs of one configuration at all revisions or, with a `campaign`, only those of that campaign.
 
-    With `by_site`, a failure is followed across edits of its campaign file, and only on the report's branch.
+    A failure is followed across edits of its campaign file, and only on the report's branch.
     """
 
-    def __init__(self, name: str, groups: Sequence[Group], revisions: Revisions, *, by_site: bool) -> None:
-        self._by_site = by_site
+    def __init__(self, name: str, groups: Sequence[Group], revisions: Revisions, campaign: str = "") -> None:
+        self._campaign = campaign
         self._name = name
         self._tested = revisions
         self._revisions = revisions.by_name
@@ -43,8 +44,11 @@ class Lineage:
         )
         self._given = [group for group in ordered if group.given]
         # A run with a damaged copy in the report can have another result in the store.
-        stored = {(group.revision, group.failure) for group in ordered if group.counted}
-        self._counted = [group for group in ordered if group.counted or (group.revision, group.failure) not in stored]
+        stored = {(group.revision, group.failure, group.edited) for group in ordered if group.counted}
+        self._runs = [
+            group for group in ordered if group.counted or (group.revision, group.failure, group.edited) not in stored
+        ]
+        self._counted = [group for group in self._runs if not group.edited]  # the evidence about revisions
         self._commits_since_us = min((group.first_us for group in groups if group.commit), default=0)
         self._evidence: dict[tuple[FailureKey, bool], dict[str, Evidence]] = {}
         self._chains: dict[tuple[FailureKey, bool, str], tuple[dict[str, Evidence], list[Episode]]] = {}
@@ -52,24 +56,37 @@ class Lineage:
     def origins(self) -> Iterator[Origin]:
         failed = (group for group in self._given if group.cause_key is not None)
         by_line = grouped(failed, lambda group: (group.setup, group.failure, group.source_of(group.failure.cause).line))
-        return map(self._origin, by_line.values())
+        for its in by_line.values():
+            clean = [group for group in its if not group.edited]
+            origin = self._origin(clean) if clean else None
+            if len(clean) < len(its) and (origin is None or origin.has_ended):
+                origin = self._edited_origin(sorted(its, key=lambda group: group.edited))
+            if origin:
+                yield replace(origin, occurrences=_occurrences(its))
 
     def open(self) -> Iterator[OpenFailure]:
         """Yields the failures in the history of the last tested revision that have not ended, except those of mutants."""
-        line = [group for group in self._counted if not group.altered and self._tested.leads_to_last(group.revision)]
+        line = [group for group in self._runs if not group.altered and self._tested.leads_to_last(group.revision)]
         campaigns = grouped(line, lambda group: group.placed_campaign)
         last_us = {campaign: max(group.first_us for group in its) for campaign, its in campaigns.items()}
         reported = {(group.revision, group.failure, group.known) for group in self._given}
         failed = (group for group in line if group.cause_key is not None)
-        for its in grouped(failed, lambda group: group.failure).values():
+        listed = set()
+        clean_first = sorted(failed, key=lambda group: group.edited)
+        for (failure, edited), its in grouped(clean_first, lambda group: (group.failure, group.edited)).items():
+            if failure in listed:
+                continue
             latest = [group for group in its if group.revision == its[-1].revision]
             if all(self._tested.has_left_setup(campaigns[group.placed_campaign]) for group in latest):
                 continue
             # The example comes last: an unexpected failure, in the campaign that has waited longest for a run.
             latest.sort(key=lambda group: (not group.known, -last_us[group.placed_campaign]))
+            if edited:  # one commit can have several episodes of edited runs
+                latest.sort(key=lambda group: max((us for _, us in group.starts()), default=group.first_us))
             example = latest[-1]
-            origin = self._origin(latest)
+            origin = self._edited_origin(latest) if edited else self._origin(latest)
             if not origin.has_ended:
+                listed.add(failure)
                 yield OpenFailure(
                     origin=origin,
                     reported=(example.revision, example.failure, example.known) in reported,
@@ -80,7 +97,10 @@ class Lineage:
                 )
 
     def _retests(self, example: Group) -> Iterator[Retest]:
-        """Yields what the runs after the example's revision show about each campaign's failing seeds."""
+        """Returns what the runs after the example's revision show about each campaign's failing seeds."""
+        if example.edited:
+            edits = self._edited_episode(example)
+            return _retests(edits.seeds, edits.ran, edits.passed, edits.ran_edited)
         failure = example.failure
         timeline, episodes = self._episodes(failure, example)
         at = timeline[example.revision]
@@ -90,8 +110,9 @@ class Lineage:
         starts = (start for group in failing if group.revision == example.revision for start in group.starts())
         failed_us = {seed[:2]: started_us for seed, started_us in sorted(starts, key=lambda start: start[1])}
         ran = set()
+        ran_clean = set()
         held = set()
-        for group in self._comparable(self._counted, failing):
+        for group in self._comparable(self._runs, failing):
             name = group.revision
             is_later = name != example.revision
             if not self._tested.leads_to_last(name) or (
@@ -100,20 +121,80 @@ class Lineage:
                 continue
             again = {seed[:2] for seed, us in group.starts() if is_later or us > failed_us.get(seed[:2], 0)}
             ran |= again
-            if not group.fails(failure) and group.passes(failure, is_invariant=is_invariant):
+            if group.edited:
+                continue
+            ran_clean |= again
+            has_passed = not group.fails(failure) and group.passes(failure, is_invariant=is_invariant)
+            if has_passed or group.is_excused(failure):
                 held |= again
-        for campaign, seeds in grouped(sorted(episode.failing_seeds), lambda seed: seed[0]).items():
-            inconclusive = [seed[1] for seed in seeds if seed in ran and seed not in held]
-            not_run = [seed[1] for seed in seeds if seed not in ran]
-            yield Retest(
-                campaign=campaign,
-                failing=len(seeds),
-                held=len(held.intersection(seeds)),
-                inconclusive=len(inconclusive),
-                inconclusive_seeds=tuple(inconclusive[:MAX_SEEDS]),
-                not_run=len(not_run),
-                not_run_seeds=tuple(not_run[:MAX_SEEDS]),
+        return _retests(episode.failing_seeds, ran, held, ran - ran_clean)
+
+    def _edited_episode(self, at: Group) -> EditedEpisode:
+        failing = [group for group in self._runs if group.edited and group.fails(at.failure)]
+        line = [
+            group for group in self._runs if group.revision == at.revision or self._tested.leads_to_last(group.revision)
+        ]
+        return edited_episode(at, list(self._comparable(line, failing)), self._ancestry)
+
+    def _edited_origin(self, its: Sequence[Group]) -> Origin:
+        """Like `_origin`, if the last group is edited. Clean runs that have the same failure date it."""
+        last = its[-1]
+        failure = last.failure
+        source = last.source_of(failure.cause)
+        origin = self._committed_origin(last)
+        if origin is None:
+            episode = self._edited_episode(last)
+            first = episode.failed[0]
+            past = None if episode.gone else self._why_edit_is_past(last)
+            origin = Origin(
+                setup=last.setup,
+                verdict=failure.verdict,
+                cause_key=failure.cause,
+                new=first.day == last.day,
+                first_commit=None,
+                first_day=first.day,
+                first_campaign=first.campaign,
+                earlier_runs=0,
+                last_held=None,
+                runs=len(episode.failed),
+                revisions=0,
+                last_day=episode.failed[-1].day,
+                state="past" if past else episode.state,
+                first_bad=episode.first_bad,
+                gone=episode.gone,
+                past=past,
+                failed_day=first.day,
+                configuration=self._name,
+                campaign=self._campaign,
+                edited=True,
             )
+        return replace(
+            origin,
+            setup=last.setup,
+            setup_key=last.setup_key,
+            occurrences=_occurrences(its),
+            site=source.site,
+            line=source.line,
+            canonical_line=source.canonical_line,
+        )
+
+    def _committed_origin(self, edited: Group) -> Origin | None:
+        """Returns the origin of the clean runs whose failure these edited runs repeat or anticipate, if there are any."""
+        follows = self._ancestry.follows
+        failed = [group for group in self._counted if group.cause_key is not None and group.failure == edited.failure]
+        for group in failed:
+            if group.first_us > edited.first_us and follows(group.revision, edited.revision):
+                return self._origin([group])
+        earlier = [group for group in failed if follows(edited.revision, group.revision)]
+        origin = self._origin(earlier[-1:]) if earlier else None
+        if origin is None or origin.has_ended:
+            return None
+        return replace(origin, new=False, state="still failing", gone=None)
+
+    def _why_edit_is_past(self, edited: Group) -> Literal["other history", "campaign retired"] | None:
+        if not self._tested.leads_to_last(edited.revision):
+            return "other history"
+        return "campaign retired" if self._tested.is_retired(edited.campaign) else None
 
     def _origin(self, its: Sequence[Group]) -> Origin:
         """Returns the origin of the failure that these groups have, as seen from the last one."""
@@ -156,7 +237,7 @@ class Lineage:
             gone=episode.gone,
             episodes=number + 1,
             returned=latest.first_bad if is_back else None,
-            occurrences=tuple(map(_occurrence, sorted(grouped(its, lambda group: group.campaign).items()))),
+            occurrences=_occurrences(its),
             commit_url=at.revision.url,
             job_url=last_url(its, lambda group: group.job_url),
             past=past,
@@ -168,7 +249,8 @@ class Lineage:
             line=source.line,
             canonical_line=source.canonical_line,
             similar=self._similar(failure, episode),
-            configuration=self._name if self._by_site else "",
+            configuration=self._name,
+            campaign=self._campaign,
             hidden=None if ended else self._hidden_at(failure, episode.bad[-1]),
         )
 
@@ -229,10 +311,10 @@ class Lineage:
         retired = [self._tested.is_retired(campaign) for campaign, failed in failing.items() if failed]
         return "campaign retired" if retired and all(retired) and name != self._tested.last else None
 
-    def gone(self, *, until_fixed: bool) -> Iterator[Gone]:
+    def gone(self) -> Iterator[Gone]:
         """Yields the violations that the report's last revision shows to be fixed, or is the first to lack.
 
-        `until_fixed` adds those whose seeds passed earlier without proving a fix.
+        It adds those whose seeds passed earlier without proving a fix.
         """
         if not self._given:
             return
@@ -244,14 +326,14 @@ class Lineage:
             if not episodes or (gone := (episode := episodes[-1]).gone) is None:
                 continue
             is_news = now is (episode.proved_at or episode.after[0].revision)
-            if is_news or (until_fixed and gone.ends_failure and self._awaits_proof(episode)):
+            if is_news or (gone.ends_failure and self._awaits_proof(episode)):
                 first = episode.first_bad
                 final = episode.bad[-1].revision
                 state: Literal["fixed", "not seen"] = "fixed" if gone.conclusive else "not seen"
                 good = self._last_good(failure, episode)
                 broke_in = self._tested.between(good, first) if good and good.conclusive else None
                 # The passes before the proof may have missed a bug that was still there.
-                fixed_by = episode.proved_at if self._by_site else gone
+                fixed_by = episode.proved_at
                 by_commit = gone.conclusive and not episode.outside_git
                 fixed_in = self._tested.between(final, fixed_by) if fixed_by and by_commit else None
                 verdict, cause, _ = failure
@@ -270,6 +352,7 @@ class Lineage:
                     line,
                     episode.failed_day,
                     canonical_line,
+                    self._campaign,
                 )
 
     def _awaits_proof(self, episode: Episode) -> bool:
@@ -279,7 +362,7 @@ class Lineage:
     def _episodes(self, failure: FailureKey, at: Group) -> tuple[dict[str, Evidence], list[Episode]]:
         """Returns the evidence of a chain of revisions through `at`, by name, and its episodes."""
         key = (failure, at.commit is not None)
-        tip = self._tested.tip(at.revision, same_branch=self._by_site)
+        tip = self._tested.tip(at.revision, same_branch=True)
         if key not in self._evidence:
             groups = [g for g in self._counted if g.commit or not at.commit or g.first_us < self._commits_since_us]
             self._evidence[key] = dict(self._timeline(groups, failure))
@@ -293,13 +376,11 @@ class Lineage:
 
         def evaluate(names: list[str]) -> tuple[dict[str, Evidence], list[Episode]]:
             timeline = {revision: evidence[revision] for revision in names}
-            return timeline, episodes_of(
-                list(timeline.values()), deterministic=at.simulated, edits_are_local=self._by_site
-            )
+            return timeline, episodes_of(list(timeline.values()), deterministic=at.simulated)
 
         if (*key, tip) not in self._chains:
             self._chains[*key, tip] = evaluate(chain(tip, evidence))
-            if self._by_site and (side := self._side_with_fix(evidence, self._chains[*key, tip][1], tip)):
+            if side := self._side_with_fix(evidence, self._chains[*key, tip][1], tip):
                 self._chains[*key, tip] = evaluate(chain(tip, side))
         if name in self._chains[*key, tip][0] or name not in evidence:
             return self._chains[*key, tip]
@@ -329,12 +410,13 @@ class Lineage:
         files = {(group.campaign, group.campaign_sha256) for group in groups if group.placed_campaign in placed}
         for group in groups:
             is_edited = group.campaign in campaigns and (group.campaign, group.campaign_sha256) not in files
-            if group.placed_campaign in placed or (self._by_site and is_edited):
+            if group.placed_campaign in placed or is_edited:
                 yield group
 
     def _timeline(self, groups: Sequence[Group], failure: FailureKey) -> Iterator[tuple[str, Evidence]]:
         failing = [group for group in groups if group.fails(failure)]
         is_invariant = any(failure.cause in group.violated for group in failing)
+        failing_seeds = {(group.campaign, seed) for group in failing for seed in group.seeds}
         for name, its in grouped(self._comparable(groups, failing), lambda group: group.revision).items():
             evidence = Evidence(self._revisions[name], self._ancestry.places[name], self._ancestry.proven(name))
             failed: set[int] = set()
@@ -350,20 +432,48 @@ class Lineage:
                     evidence.first_failed_us = min(evidence.first_failed_us, group.first_us)
                     evidence.sources.add(group.source_of(failure.cause))
                     failed.update(group.identities)
+                    evidence.excused -= seed_numbers(seed for seed, _ in starts)
                 elif group.passes(failure, is_invariant=is_invariant):
                     evidence.passed.update(seeds)
                     evidence.passed_runs += group.runs
                     evidence.passed_nights.add(group.day)
                     passes += starts
                     passed.update(group.identities)
+                elif group.is_excused(failure) and (excused := seed_numbers(seeds) & failing_seeds):
+                    evidence.excused |= excused
+                    evidence.excused_runs += group.runs
+                    evidence.excused_nights.add(group.day)
                 else:
                     continue
                 evidence.plugins.add(group.plugins or "")
                 evidence.files.add((group.campaign, group.campaign_sha256 or ""))
             evidence.contradictory = not failed.isdisjoint(passed)
             evidence.last_passed_us = max((us for seed, us in passes if seed in evidence.failed), default=0)
-            if evidence.failed or evidence.passed:
+            if evidence.failed or evidence.passed or evidence.excused:
                 yield name, evidence
+
+
+def _retests(
+    failing: set[tuple[str, int]], ran: set[tuple[str, int]], held: set[tuple[str, int]], edited: set[tuple[str, int]]
+) -> Iterator[Retest]:
+    """The arguments are campaigns with seeds. `edited` ran again with uncommitted edits."""
+    for campaign, seeds in grouped(sorted(failing), lambda seed: seed[0]).items():
+        inconclusive = [seed for seed in seeds if seed in ran and seed not in held]
+        not_run = [seed[1] for seed in seeds if seed not in ran]
+        yield Retest(
+            campaign=campaign,
+            failing=len(seeds),
+            held=len(held.intersection(seeds)),
+            inconclusive=len(inconclusive),
+            inconclusive_seeds=tuple(seed[1] for seed in inconclusive[:MAX_SEEDS]),
+            not_run=len(not_run),
+            not_run_seeds=tuple(not_run[:MAX_SEEDS]),
+            edited=bool(inconclusive) and edited.issuperset(inconclusive),
+        )
+
+
+def _occurrences(groups: Sequence[Group]) -> tuple[Occurrence, ...]:
+    return tuple(map(_occurrence, sorted(grouped(groups, lambda group: group.campaign).items())))
 
 
 def _occurrence(item: tuple[str, Sequence[Group]]) -> Occurrence:

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from kcontroller_chaos.runner.provenance import compare_url
 from kcontroller_reports.aggregates.ancestry import Ancestry, Tested
-from kcontroller_reports.aggregates.groups import Group, grouped, last_url
+from kcontroller_reports.aggregates.groups import Group, grouped, is_shared_name, last_url
 from kcontroller_reports.aggregates.history_types import (
     Absence,
     CommitRange,
@@ -57,7 +57,8 @@ class Revisions:
             (group.first_us for group in groups if group.revision == self.last and group.given), default=0
         )
         self._retired: dict[str, bool] = {}
-        self._last_names: dict[str, str] = {}
+        self._last_names: dict[tuple[str, str | None], str] = {}
+        self._shared_names = {name for name, its in self._campaigns.items() if is_shared_name(its)}
 
     def leads_to_last(self, name: str) -> bool:
         """Whether a revision is in the history of the last tested one. A day is in every history."""
@@ -84,23 +85,26 @@ class Revisions:
     def is_retired(self, campaign: str) -> bool:
         """Whether a campaign no longer runs: its file runs under a new name, or it has paused for unusually long."""
         if campaign not in self._retired:
-            its = self._campaigns.get(campaign)
-            self._retired[campaign] = its is not None and (self._new_name(its) is not None or self._is_overdue(its))
+            its = self._campaigns.get(campaign, ())
+            is_renamed = all(self.last_name(campaign, group.campaign_file) != campaign for group in its)
+            self._retired[campaign] = bool(its) and (is_renamed or self._is_overdue(its))
         return self._retired[campaign]
 
-    def last_name(self, campaign: str) -> str:
-        """Returns the name that a campaign has after all renames within its file."""
-        if campaign not in self._last_names:
-            its = self._campaigns.get(campaign)
-            name = self._new_name(its) if its else None
-            self._last_names[campaign] = campaign if name is None else self.last_name(name)
-        return self._last_names[campaign]
+    def last_name(self, campaign: str, file: str | None) -> str:
+        """Returns the name that the campaign of a file has after all renames within that file."""
+        if (campaign, file) not in self._last_names:
+            named = self._campaigns.get(campaign, ())
+            renamed = self._rename([group for group in named if group.campaign_file == file])
+            if renamed is None and campaign not in self._shared_names:  # the file may have moved before the rename
+                renamed = self._rename(named)
+            self._last_names[campaign, file] = campaign if renamed is None else self.last_name(*renamed)
+        return self._last_names[campaign, file]
 
-    def _new_name(self, groups: Sequence[Group]) -> str | None:
-        """Returns a campaign that has the file of these runs, and ran only after them."""
+    def _rename(self, groups: Sequence[Group]) -> tuple[str, str] | None:
+        """Returns a campaign that has the last file of these runs and ran only after them, and that file."""
         places = self.ancestry.places
-        last = max(groups, key=lambda group: (places[group.revision], group.first_us))
-        if last.campaign_file is None:
+        last = max(groups, key=lambda group: (places[group.revision], group.first_us), default=None)
+        if last is None or last.campaign_file is None:
             return None
 
         def is_later(group: Group) -> bool:
@@ -108,7 +112,7 @@ class Revisions:
 
         for name, its in self._campaigns.items():
             if any(group.campaign_file == last.campaign_file for group in its) and all(map(is_later, its)):
-                return name
+                return name, last.campaign_file
         return None
 
     def _is_overdue(self, groups: Sequence[Group]) -> bool:

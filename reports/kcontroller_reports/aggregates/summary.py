@@ -14,7 +14,7 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import CampaignHistory, GroupedHistory, History
+from kcontroller_reports.aggregates.history_types import History
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import Outages
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
@@ -234,7 +234,6 @@ class Summary:
     remark_count: int = 0
     may_lack_runs: bool = False  # by the totals alone; `history.missing` has the answer
     history: History = field(default_factory=History)
-    history_by_campaign: CampaignHistory | None = None  # None if it is the same as `history.grouped`
     coverage: Coverage = field(default_factory=Coverage)
     store: StoreCounts | None = None
     runs_with_plugins: int = 0
@@ -257,11 +256,6 @@ class Summary:
     @property
     def total(self) -> int:
         return sum(setup.total for setup in self.setups)
-
-    @property
-    def failure_history(self) -> GroupedHistory:
-        """The history of `failures`."""
-        return self.history_by_campaign or self.history.grouped
 
     @property
     def failing(self) -> int:

@@ -34,6 +34,10 @@ def origin_fields(origin: Origin, *, with_end: bool = True) -> Iterator[Field]:
     if origin.past:
         yield Field("Past", _PAST[origin.past])
         yield Field("First failed", _first_failed(origin))
+    elif origin.edited:
+        yield Field("First failed", f"on {origin.first_day}, with uncommitted edits")
+        if with_end and origin.gone:
+            yield Field("Ended", f"on {origin.gone.day}, when its failing seeds passed without edits")
     else:
         yield from _start(origin)
         yield from _end(origin) if with_end else ()
@@ -129,7 +133,9 @@ def _absent(gone: Absence) -> Field:
 
 def _caveats(absence: Absence, seeds: str) -> str:
     text = "" if absence.same_seeds else f" {seeds}"
-    if not absence.conclusive:
+    if absence.excused:
+        text += ", but a failing seed is now excused from the invariant"
+    elif not absence.conclusive:
         text += ", but the commits' ancestry is unknown" if absence.ancestry_unknown else ", which may have missed it"
     return text + (f"; the {' and the '.join(absence.changed)} changed" if absence.changed else "")
 

@@ -84,7 +84,8 @@ def retest_text(retest: Retest) -> str:
     noun = "seed" if retest.held else "failing seed"
     if retest.inconclusive:
         seeds = _seeds_text(noun, retest.inconclusive_seeds, retest.inconclusive)
-        parts.append(f"{seeds} ran again, but could not show a fix")
+        edits = " with uncommitted edits" if retest.edited else ""
+        parts.append(f"{seeds} ran again{edits}, but could not show a fix")
     if retest.not_run:
         seeds = _seeds_text(noun, retest.not_run_seeds, retest.not_run)
         parts.append(f"{seeds} did not run" if retest.held else f"{seeds} did not run again")
@@ -194,7 +195,7 @@ def history_lines(history: History) -> list[str]:
     lines = [line for trend in history.trends for line in _rises(trend, history)]
     if len(lines) > _SHOWN_CHANGES:
         lines[_SHOWN_CHANGES - 1 :] = [f"{len(lines) - _SHOWN_CHANGES + 1} more figures rose; see Trends in the report"]
-    outside = (origin for origin in history.grouped.origins if origin.outside_git and origin.state != "flaky")
+    outside = (origin for origin in history.by_site.origins if origin.outside_git and origin.state != "flaky")
     explained = {(origin.setup, origin.cause_key) for origin in outside}
     if flaky := [seed for seed in history.flaky if (seed.setup, seed.cause) not in explained]:
         first = flaky[0]

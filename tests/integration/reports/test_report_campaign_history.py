@@ -100,6 +100,8 @@ def test_a_new_loss_has_its_own_range_and_command_even_after_a_rename(project, r
     assert fields_of(new)["Broke in"].startswith(commits(project, "second", "third"))
     assert fields_of(accepted)["Broke in"].startswith(commits(project, "first", "second"))
     assert " ledger.toml " in new.command
+    assert fields_of(accepted)["Known"] == "accepted, until 2999-01-01"
+    assert "Known" not in fields_of(new)
     assert overview.status.failures == "2 open failures, 1 of them new."
 
 
@@ -110,11 +112,12 @@ def test_a_renamed_campaign_shows_its_fix_while_others_still_fail(project, repor
     assert fields_of(news)["Fixed in"].startswith(commits(project, "second", "third"))
 
 
-def test_summary_json_keeps_one_failure_for_all_campaigns(reports):
+def test_summary_json_has_the_history_of_each_campaign(reports):
     document = json.loads(reports["third"].page.with_name("summary.json").read_text())
 
-    assert [(one["cause"], one["runs"]) for one in document["failures"]] == [("max_records_lost", 2)]
-    assert [one["origin"]["state"] for one in document["history"]["by_site"]["open"]] == ["still failing"]
+    assert [(one["cause"], one["runs"], one["new"]) for one in document["failures"]] == [("max_records_lost", 2, True)]
+    origins = [one["origin"] for one in document["history"]["by_site"]["open"]]
+    assert [(one["campaign"], one["state"]) for one in origins] == [("clicks", "still failing"), ("journal", "new")]
 
 
 def test_the_row_that_fails_the_job_comes_first(reports):

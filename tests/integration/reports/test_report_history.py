@@ -11,6 +11,7 @@ import pytest
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
+from kcontroller_chaos.evaluation.fallback import EXCUSED
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage, coverage_matrix
 from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_rows, with_cause
@@ -88,6 +89,10 @@ def scenarios() -> Iterator[Run]:
         run("fixed", "y", 2),
         run("fixed", "x", 3),
     )
+    yield from (run("uncommitted", "z", 1, violated="old"), run("uncommitted", "z", 2, edited=True))
+    excused = run("excused", "y", 2)
+    excused["result"]["invariants"][0] = EXCUSED.entry("old", "safety")
+    yield from (run("excused", "z", 1, violated="old"), excused)
     yield run("single", "w", 4, violated="old")
     yield from (run("daily", None, 1), run("daily", None, 2, violated="old"), run("daily", None, 3, violated="old"))
     yield run("undated", "w", 4, violated="old", started="some day")
@@ -185,8 +190,9 @@ def test_failures_and_trends_follow_the_recorded_ancestors(rows: Rows) -> None:
     ]
     everything = rows(stored)
     found, _ = build_history(everything, everything)
-    assert (found.commits, found.gone) == (("side", "base", "tip"), ())
-    assert (found.origins[0].state, found.origins[0].past, found.nights[1].branch) == (
+    assert (found.commits, found.by_site.gone) == (("side", "base", "tip"), ())
+    (side,) = found.by_site.origins
+    assert (side.state, side.past, found.nights[1].branch) == (
         "past",
         "other history",
         "feature",
@@ -249,9 +255,16 @@ def test_the_given_runs_select_from_the_same_history_in_any_stored_order(history
     stored = list(scenarios())[::-1]
     given = [one for one in stored if one["directory"] in ("broken/4/1", "flaky/8/1", "slower/4/1", "daily/2/1")]
     selected, _ = build_history(rows(stored).repartition(3), rows(given))
-    assert selected.origins[0] == origin(history, "broken · commit w", "old")
-    assert [(one.setup, one.new) for one in selected.origins[1:]] == [("daily", True)]
+    assert selected.by_site.origins[0] == origin(history, "broken · commit w", "old")
+    assert [(one.setup, one.new) for one in selected.by_site.origins[1:]] == [("daily", True)]
     assert (selected.flaky, selected.trends, selected.missing) == (history.flaky, (trend(history, "slower"),), ())
+
+
+def test_spark_reads_edits_and_excuses(history: History) -> None:
+    still_open = {entry.campaign: entry for entry in history.by_site.open}
+    assert "excused" not in still_open
+    assert origin(history, "excused · commit z", "old").gone.excused
+    assert still_open["uncommitted"].retests[0].edited
 
 
 def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:

@@ -159,6 +159,35 @@ def test_the_number_of_recorded_ancestors_is_limited() -> None:
     assert (len(ancestors), ancestors[0]) == (MAX_ANCESTORS, git("rev-parse", "HEAD^")[:10])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("file", "variables", "is_edited"),
+    [
+        ("tracked", {}, True),
+        ("untracked", {}, False),
+        ("tracked", {"CI": "true"}, False),
+        ("tracked", {"KC_COMMIT": SHA}, False),
+    ],
+)
+def test_a_run_is_edited_if_a_tracked_file_differs_outside_ci(
+    file, variables, is_edited, tmp_path_factory, monkeypatch
+):
+    git("init")
+    Path("tracked").write_text("bug")
+    git("add", "tracked")
+    git("commit", "-m", "one")
+    Path(file).write_text("a fix")
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+
+    direct = provenance()
+
+    assert direct["commit"]
+    assert direct.get("edited", False) == is_edited
+    move_to_a_copy(tmp_path_factory.mktemp("copy"), monkeypatch)
+    assert provenance() == direct
+
+
 def test_an_invalid_commit_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KC_COMMIT", "--all")
     with pytest.raises(UsageError, match="not a commit hash"):
@@ -187,7 +216,7 @@ def move_to_a_copy(directory, monkeypatch):
     """Continues as the runner's container does: without .git, git or the CI service."""
     for name, value in provenance_variables().items():
         monkeypatch.setenv(name, value)
-    monkeypatch.delenv("CI_COMMIT_SHA")
+    monkeypatch.delenv("CI_COMMIT_SHA", raising=False)
     monkeypatch.setenv("PATH", str(directory))
     monkeypatch.chdir(directory)
 

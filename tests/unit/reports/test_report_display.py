@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from kcontroller_reports.aggregates.history_types import Absence, CommitRange, Gone, History, Revision
+from kcontroller_reports.aggregates.history_types import Absence, CommitRange, Gone, GroupedHistory, History, Revision
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import FaultOutage, Outages
 from kcontroller_reports.aggregates.summary import Setup
@@ -33,7 +33,7 @@ def test_each_range_of_a_fixed_failure_has_its_label(label, text):
     bad = Revision("b", "2026-03-02")
     ranges = {"broke_in": CommitRange("a", "b", None, None), "fixed_in": CommitRange("b", "c", None, None)}
     gone = Gone("sim", "violated", "stuck", "fixed", bad, bad, Absence("c", "2026-03-03", 6), **ranges)
-    content = summary(history=History(gone=(gone,)))
+    content = summary(history=History(by_site=GroupedHistory(gone=(gone,))))
     overview = build_overview(content)
 
     assert f"     {label}: {text}" in overview_text(overview).splitlines()

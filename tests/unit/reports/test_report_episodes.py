@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from kcontroller_reports.aggregates.groups import Group
 from kcontroller_reports.aggregates.history_types import Gone, Origin
 from kcontroller_reports.aggregates.nights import nights_of
-from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_setup
+from kcontroller_reports.aggregates.origins import history_by_site
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.output.failure_fields import gone_fields
 from kcontroller_reports.output.history_text import retest_text
@@ -46,9 +46,15 @@ def nights(*commits: str, **more: object) -> list[Group]:
     ]
 
 
+def with_site(groups: list[Group]) -> list[Group]:
+    """A plugin's failure has one history for all campaigns."""
+    return [replace(one, sites=["cost||KeyError|rank"] * len(one.violated)) for one in groups]
+
+
 def evaluate(groups: list[Group], ancestors: Ancestors = ()) -> tuple[list[Origin], tuple[Gone, ...]]:
-    origins, gone = released_history_by_setup(groups, Revisions(groups, ancestors))
-    return [one for one in origins if one.cause_key == "x"], tuple(one for one in gone if one.cause_key == "x")
+    history = history_by_site(groups, Revisions(groups, ancestors))
+    origins = [one for one in history.origins if one.cause_key == "x"]
+    return origins, tuple(one for one in history.gone if one.cause_key == "x")
 
 
 def answers(groups: list[Group], ancestors: Ancestors = ()) -> list[tuple[object, ...]]:
@@ -149,6 +155,7 @@ def test_a_stored_failure_is_open_until_it_is_fixed_or_past(stored, tonight, is_
 @pytest.mark.parametrize(("file", "is_open"), [(None, False), ("edited", True)])
 def test_an_edit_of_one_campaign_fixes_no_other_campaign(file, is_open):
     groups = [group(0, 0, "F", campaign="weekly"), *nights("F", "F"), group(2, 0, ".", campaign_sha256=file)]
+    groups = with_site(groups)
     assert bool(history_by_site(groups, Revisions(groups, ())).open) == is_open
 
 
@@ -282,6 +289,7 @@ def test_generated_histories_match_the_reference(table: list[str]) -> None:
 @given(TABLES, st.data())
 def test_unrelated_events_change_no_answer(table: list[str], data: st.DataObject) -> None:
     groups, changed = nights(*table), list[Group]()
+    mutant = dict.fromkeys(("base_setup", "setup_key", "platform"), "mutant")
     delayed = data.draw(st.integers(0, len(table) - 1))
     for one in groups:
         each = replace(one, plugins=f"mine={one.commit}", campaign_sha256=one.commit)
@@ -292,7 +300,7 @@ def test_unrelated_events_change_no_answer(table: list[str], data: st.DataObject
         changed.append(each)
         if "F" not in table[int(one.revision[1:])] and data.draw(st.booleans()):
             changed.append(replace(each, day="day 99", first_us=10**7))  # a rerun
-        changed.append(replace(one, base_setup="mutant", altered=True, given=False, verdict="violated", cause_key="x"))
+        changed.append(replace(one, **mutant, altered=True, given=False, verdict="violated", cause_key="x"))
         changed.append(replace(one, campaign="other", verdict="held", cause_key=None, violated=[], held=["x"]))
         if delayed == int(one.revision[1:]):
             changed[-2:] = [replace(last, first_us=10**6) for last in changed[-2:]]
@@ -420,7 +428,7 @@ def test_ancestors_that_form_a_cycle_are_tolerated() -> None:
 @pytest.mark.parametrize(
     ("file", "ran", "planned", "today", "state"),
     [
-        ("weekly.toml", [0], [], 1, "past"),  # renamed
+        ("weekly.toml", [0], [], 1, "fixed"),  # renamed
         ("nightly.toml", [0], [], 35, "first seen"),
         ("nightly.toml", [0], [], 36, "past"),
         ("nightly.toml", [0], [30], 36, "first seen"),  # its shard was lost
@@ -428,16 +436,14 @@ def test_ancestors_that_form_a_cycle_are_tolerated() -> None:
         ("nightly.toml", [0, 30], [], 91, "past"),
     ],
 )
-def test_a_campaign_retires_by_a_rename_or_a_long_pause(
+def test_a_campaign_retires_by_a_long_pause(
     file: str, ran: list[int], planned: list[int], today: int, state: str
 ) -> None:
     weekly = {"campaign": "weekly", "campaign_file": "weekly.toml"}
     groups = [group(0, 0, "F", day, first_us=day * DAY_US, **weekly) for day in ran]
     groups.append(group(1, 0, ".", today, first_us=today * DAY_US, campaign_file=file))
-    (origin,), gone = released_history_by_setup(
-        groups, Revisions(groups, (), [("weekly", day * DAY_US) for day in planned])
-    )
-    assert (origin.state, origin.gone, gone) == (state, None, ())
+    history = history_by_site(groups, Revisions(groups, (), [("weekly", day * DAY_US) for day in planned]))
+    assert [origin.state for origin in history.origins] == [state]
 
 
 def test_two_campaigns_that_share_a_path_are_no_rename() -> None:
@@ -447,8 +453,8 @@ def test_two_campaigns_that_share_a_path_are_no_rename() -> None:
 
 def test_a_rename_does_not_hide_the_same_failure_of_a_campaign_that_runs_less_often() -> None:
     groups = [*nights(" ", "F", campaign_file="c.toml"), group(2, 0, ".", campaign="renamed", campaign_file="c.toml")]
-    assert answers(groups)[-1][0] == "past"
-    assert answers([group(0, 0, "F", campaign="weekly"), *groups])[-1][0] == "still failing"
+    assert answers(with_site(groups))[-1][0] == "past"
+    assert answers(with_site([group(0, 0, "F", campaign="weekly"), *groups]))[-1][0] == "still failing"
 
 
 TESTED = SAME_SEEDS.filter(str.strip)

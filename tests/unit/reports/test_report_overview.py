@@ -14,11 +14,11 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.search.describe import ONLY_FAILURES_KEPT
 from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug
 from kcontroller_reports.aggregates.history_types import (
     Absence,
     Gone,
+    GroupedHistory,
     History,
     Missing,
     Night,
@@ -88,7 +88,9 @@ def test_a_fixed_failure_is_in_the_past_and_listed_once() -> None:
 def test_a_current_failure_comes_before_a_worse_one_in_the_past() -> None:
     runs = (night(1, "violated"), night(2, "environment"))
     now = replace(failure_in(runs[1], "not healed"), verdict="environment")
-    content = summary(runs, (failure_in(runs[0], "old"), now), history=History(origins=(origin_of(now),)))
+    content = summary(
+        runs, (failure_in(runs[0], "old"), now), history=History(by_site=GroupedHistory((origin_of(now),)))
+    )
 
     assert [one.title for one in build_overview(content).failures] == ["environment: not healed", "old"]
     for text in formats(content):
@@ -97,7 +99,8 @@ def test_a_current_failure_comes_before_a_worse_one_in_the_past() -> None:
 
 def test_without_commits_later_runs_put_a_failure_in_the_past() -> None:
     failure = failure_in(RUN, "old")
-    history = History(origins=(origin_of(failure, state="fixed", gone=Absence(None, "2026-01-03", 400)),))
+    origin = origin_of(failure, state="fixed", gone=Absence(None, "2026-01-03", 400))
+    history = History(by_site=GroupedHistory((origin,)))
     for text in formats(summary((replace(RUN, commit=None, verdict="violated"),), (failure,), history=history)):
         assert "no open failure" in text and "fixed: on 2026-01-03" in text
 
@@ -105,7 +108,8 @@ def test_without_commits_later_runs_put_a_failure_in_the_past() -> None:
 def test_a_rerun_of_an_old_commit_shows_its_failure_and_the_fix() -> None:
     run = night(1, "violated")
     failure = failure_in(run, "old")
-    history = History(origins=(origin_of(failure, state="fixed", gone=Absence(night(2).commit, "2026-01-03", 4)),))
+    fixed = origin_of(failure, state="fixed", gone=Absence(night(2).commit, "2026-01-03", 4))
+    history = History(by_site=GroupedHistory((fixed,)))
     content = summary((run,), (failure,), history=history)
 
     assert [one.past for one in build_overview(content).failures] == [False]
@@ -116,7 +120,7 @@ def test_a_rerun_of_an_old_commit_shows_its_failure_and_the_fix() -> None:
 def test_a_failure_stays_current_until_a_run_could_have_shown_it() -> None:
     runs = (night(1, "violated"), replace(night(2), campaign="other"))
     failure = failure_in(runs[0], "untested")
-    content = summary(runs, (failure,), history=History(origins=(origin_of(failure),)))
+    content = summary(runs, (failure,), history=History(by_site=GroupedHistory((origin_of(failure),))))
     assert [one.past for one in build_overview(content).failures] == [False]
 
 
@@ -145,7 +149,7 @@ def test_the_first_screen_has_missing_runs_nights_and_news_and_a_card_has_seeds_
         occurrences=(Occurrence("smoke", 2, (3, 5)),), job_url='https://ci.invalid/1)"<b>',
     )  # fmt: skip
     lost = Missing(None, "2026-01-30", 4, 2, ("smoke",), "2, 4", (2,), 2)
-    history = History(origins=(origin,), gone=(FIXED,), nights=NIGHTS, missing=(lost,))
+    history = History(by_site=GroupedHistory((origin,), (FIXED,)), nights=NIGHTS, missing=(lost,))
     content = summary((replace(RUN, verdict="violated"),), (failure,), history=history)
     terminal, markdown, page = formats(content)
 
@@ -265,7 +269,7 @@ def test_a_failure_is_past_only_if_it_stayed_away(conclusive: bool, returned: Re
     failure = failure_in(runs[0], "lost")
     gone = Absence(runs[1].commit, "2026-01-03", 1, same_seeds=False, conclusive=conclusive)
     origin = origin_of(failure, gone=gone, returned=returned)
-    history = History(origins=(origin,), commits=tuple(str(run.commit) for run in runs))
+    history = History(by_site=GroupedHistory((origin,)), commits=tuple(str(run.commit) for run in runs))
 
     (shown,) = build_overview(summary(runs, (failure,), history=history)).failures
 
@@ -279,7 +283,7 @@ def test_only_a_failure_of_the_last_tested_night_is_news(state: str, commit: int
     failure = failure_in(runs[0], "untested")
     nights = (replace(NIGHTS[1], reported=True), replace(NIGHTS[day], commit=runs[1].commit, reported=True))
     history = History(
-        origins=(origin_of(failure, state=state),),
+        by_site=GroupedHistory((origin_of(failure, state=state),)),
         nights=nights,
         commits=(*dict.fromkeys(str(run.commit) for run in runs),),
     )
@@ -321,7 +325,7 @@ def test_a_failure_shows_each_bug_of_a_plugin_once(setup_key):
 
 @pytest.mark.parametrize(("state", "banner"), [("fixed", "held"), ("not seen", "unknown")])
 def test_only_a_proven_fix_makes_the_banner_green(state, banner):
-    texts = formats(summary(history=History(gone=(replace(FIXED, state=state),))))
+    texts = formats(summary(history=History(by_site=GroupedHistory(gone=(replace(FIXED, state=state),)))))
     assert f'<div class="verdict" style="--worst: var(--{banner})">' in texts[-1]
     assert {"1 failure without a proven fix" in text for text in texts} == {state == "not seen"}
 
@@ -385,10 +389,10 @@ def test_a_network_partition_is_renamed_only_for_display():
     assert fault_name("partition_move") == "partition_move"
 
 
-@pytest.mark.parametrize(("notes", "says"), [(f"other; {ONLY_FAILURES_KEPT}", True), ("other", False)])
-def test_says_that_pytest_deleted_the_runs_that_held(notes, says):
-    for text in formats(summary_of([replace(RUN, verdict="violated", notes=notes)])):
-        assert ("--kc-keep=always" in text.partition("<details")[0]) == says
+def test_a_known_failure_shows_its_reason_and_date():
+    failure = replace(FAILURE, known=1, known_reason="OPS-41, until 2027-06-01")
+    for text in formats(summary((KNOWN,), (failure,))):
+        assert "known: ops-41, until 2027-06-01" in text
 
 
 def test_a_cut_table_keeps_its_warnings():
@@ -442,7 +446,7 @@ def test_a_passing_night_fits_two_screens(tmp_path: Path, browser: Any) -> None:
     names = [(run.setup, f"name-{n}") for run in runs[:9] for n in range(40)]
     content = summary_of(
         [replace(run, location=str(tmp_path)) for run in runs],
-        history=History(gone=(FIXED,) * 20, nights=NIGHTS),
+        history=History(by_site=GroupedHistory(gone=(FIXED,) * 20), nights=NIGHTS),
         invariants=tuple(Invariant(*name, "safety", 1, 1, 0, 0, 0, 1, None) for name in names),
         recovery=tuple(Recovery(*name, 1, 0, 0, None, None, None, 1e3, (1e3,)) for name in names[::20]),
         fault_kinds=tuple(FaultKind(*name, 1, 0, 1, 1, 1, 1, 1, 1, 1) for name in names),

@@ -8,7 +8,16 @@ import pytest
 
 from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import Absence, Gone, History, Missing, Night, Origin, Revision
+from kcontroller_reports.aggregates.history_types import (
+    Absence,
+    Gone,
+    GroupedHistory,
+    History,
+    Missing,
+    Night,
+    Origin,
+    Revision,
+)
 from kcontroller_reports.aggregates.summary import Setup, StoreCounts
 from kcontroller_reports.output.status import (
     banner_outcome,
@@ -61,10 +70,9 @@ def origin(setup, key="loss", state="new", **changed):
     )
 
 
-def report(*failures, setups=(OLD, NEW, LOCAL), **history):
-    return replace(
-        summary_of([]), setups=setups, failures=failures, history=History(commits=("older", "old", "new"), **history)
-    )
+def report(*failures, setups=(OLD, NEW, LOCAL), origins=(), gone=(), **more):
+    history = History(commits=("older", "old", "new"), by_site=GroupedHistory(origins, gone), **more)
+    return replace(summary_of([]), setups=setups, failures=failures, history=history)
 
 
 def status_of(summary):
@@ -165,6 +173,7 @@ def test_failures_without_a_key_differ_by_their_cause():
         pytest.param(OLD, {"gone": FIXED, "returned": Revision("new", NEXT_DAY)}, False, id="returned"),
         pytest.param(OLD, {"state": "past", "past": "campaign retired"}, True, id="retired"),
         pytest.param(NEW, {"gone": FIXED}, False, id="fixed only after the report's last commit"),
+        pytest.param(NEW, {"gone": FIXED, "edited": True}, True, id="only with edits that were undone"),
         pytest.param(LOCAL, {"gone": FIXED}, True, id="fixed on a later day"),
     ],
 )

@@ -10,7 +10,7 @@ import pytest
 from kcontroller_chaos.search.batch_plan import batch_plans
 from kcontroller_chaos.search.spec import RunSpec
 from kcontroller_reports.aggregates.flags import passed_flags
-from kcontroller_reports.aggregates.origins import history_by_site, released_history_by_key
+from kcontroller_reports.aggregates.origins import history_by_site
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.formatting import with_plain_options
 from kcontroller_reports.output.status import failure_title
@@ -44,7 +44,10 @@ def test_no_statement_is_false_in_a_shallow_clone(depth):
 
 @pytest.mark.slow
 def test_the_audit_rejects_a_history_without_sites_and_edits():
-    false, _ = audit_teams(range(20), released_history_by_key)
+    def without_sites_and_edits(groups, revisions):
+        return history_by_site([replace(group, sites=(), invocation=None) for group in groups], revisions)
+
+    false, _ = audit_teams(range(20), without_sites_and_edits)
     for words in ("no failure of its own", "did not break in", "is open, although"):
         assert any(words in statement for statement in false)
 
