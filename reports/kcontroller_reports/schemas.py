@@ -91,6 +91,7 @@ RUN_JSON: Final = _struct(
         "run", "backend", "assignment", "mutant", "noop_fault", "commit", "started", "ended", "verdict", DAMAGED
     ),
     **_strings("committed", "commit_url", "job_url", "pipeline", "branch", "ancestors"),
+    edited=BooleanType(),
     plan=_struct(
         **_strings("batch", "started"),
         campaigns=ArrayType(_struct(**_strings("name", "seeds"))),
