@@ -186,10 +186,13 @@ class Lineage:
             if group.first_us > edited.first_us and follows(group.revision, edited.revision):
                 return self._origin([group])
         earlier = [group for group in failed if follows(edited.revision, group.revision)]
-        origin = self._origin(earlier[-1:]) if earlier else None
-        if origin is None or origin.has_ended:
+        if not earlier:
             return None
-        return replace(origin, new=False, state="still failing", gone=None)
+        origin = self._origin(earlier[-1:])
+        if not origin.has_ended:
+            return replace(origin, new=False, state="still failing", gone=None)
+        is_after_fix = origin.gone is not None and follows(edited.revision, origin.gone.commit or origin.gone.day)
+        return None if is_after_fix else origin
 
     def _why_edit_is_past(self, edited: Group) -> Literal["other history", "campaign retired"] | None:
         if not self._tested.leads_to_last(edited.revision):

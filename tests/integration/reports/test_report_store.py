@@ -20,6 +20,7 @@ from pyspark.sql import DataFrame, SparkSession
 
 from kcontroller_chaos.history.former import INVARIANTS, current_text
 from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter
+from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME
 from kcontroller_reports.inputs.read import find_sources, read_rows
 from kcontroller_reports.report import write_report
 from kcontroller_reports.spark.filesystem import Location
@@ -263,8 +264,23 @@ def with_keys_of(expected: Any, actual: Any) -> Any:
 
 
 def released_summary(directory: Path) -> Any:
-    """The summary that a release wrote for its store, with the current names of invariants."""
-    return by_invariant(json.loads(current_text((directory / "expected-summary.json").read_text())))
+    """The summary that a release wrote for its store, with the current names of invariants and only its best history."""
+    summary = by_invariant(json.loads(current_text((directory / "expected-summary.json").read_text())))
+    history = summary["history"]
+    by_setup = {key: history.pop(key) for key in ("origins", "gone") if key in history}
+    history.pop("by_setup_key", None)
+    history.setdefault("by_site", by_setup)
+    return summary | {"schema": 2}
+
+
+def only_released_failures(expected: Any, actual: Any) -> Any:
+    """`actual` without the histories of missed limits that schema 1 lacked, because they were no first violation."""
+    released = expected["history"]["by_site"]
+    causes = {entry["cause_key"] for entry in (*released["origins"], *released["gone"])}
+    added = LIMITS_BY_NAME.keys() - causes
+    for entries in actual["history"]["by_site"].values():
+        entries[:] = [entry for entry in entries if entry.get("origin", entry)["cause_key"] not in added]
+    return actual
 
 
 def by_invariant(summary: Any) -> Any:
@@ -308,7 +324,7 @@ def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: Spar
         for summary in (expected, actual):
             summary[key].sort(key=lambda row: row["setup"])
     # Corrected results: the last good commit is found, and a plugin's version does not split a trend.
-    origin = expected["history"]["origins"][1]
+    origin = expected["history"]["by_site"]["origins"][1]
     last_held = {"commit": "864f6003394218f932ea56d1f832a3a10bbbe797", "day": "2026-12-14", "runs": 18}
     origin |= {"earlier_runs": 18, "later_runs": 18, "last_held": last_held}
     for trend in expected["history"]["trends"]:
@@ -356,7 +372,7 @@ def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark,
     write_report(spark, None, tmp_path / "report", store=store, everything=True)
     expected = released_summary(tmp_path)
     actual = by_invariant(json.loads((tmp_path / "report/summary.json").read_text()))
-    assert with_keys_of(expected, actual) == expected
+    assert with_keys_of(expected, only_released_failures(expected, actual)) == expected
     assert "| recovery time |" not in (tmp_path / "report/report.md").read_text(), "only the JSON keeps this label"
 
     night = stored_runs.unpacked(version, tmp_path / "runs")

@@ -90,6 +90,12 @@ def test_edited_runs_repeat_the_open_failure_of_a_commit():
     assert [(one.state, one.first_bad.commit) for one in history.origins] == [("new", "c1"), ("still failing", "c1")]
 
 
+def test_the_fix_of_a_commit_also_ends_the_failure_of_its_edited_runs():
+    (origin,) = history_of(runs("c0 FF", "c0+ FF", "c1 ..")).origins
+
+    assert (origin.state, origin.first_bad.commit, origin.edited) == ("fixed", "c0", False)
+
+
 @pytest.mark.parametrize(
     ("steps", "is_open"),
     [
