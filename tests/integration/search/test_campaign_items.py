@@ -349,7 +349,7 @@ def worker_pids(pytester: pytest.Pytester) -> list[int]:
 
 
 @pytest.mark.slow
-def test_passing_verdicts_leave_no_directory(pytester: pytest.Pytester) -> None:
+def test_passing_verdicts_leave_no_run_directory(pytester: pytest.Pytester) -> None:
     arguments = write_campaigns(
         pytester,
         held=HOLDS,
