@@ -62,21 +62,21 @@ def _check_contents(out: Location) -> None:
 
 
 def _foreign_files(out: Location) -> Iterator[str]:
-    """Yields the paths of the files that no report wrote. A file without a mark is known by the page beside it."""
-    has_page = (out / PAGE).exists() and _has_mark(out / PAGE)
+    """Yields the paths of the files that no report wrote. A file without a mark is known by the page or JUnit file."""
+    has_report = any((out / name).exists() and _has_mark(out / name) for name in (PAGE, JUNIT))
     for entry in out.list():
         name = entry.name
         if is_incidental(name):
             continue
         if name in _CONTENTS and entry.is_dir():
             for file in entry.list():
-                is_own = has_page and _CONTENTS[name].fullmatch(file.name)
+                is_own = has_report and _CONTENTS[name].fullmatch(file.name)
                 if not (is_own or is_incidental(file.name)):
                     yield f"{name}/{file.name}"
         elif name in _MARKS:
             if not _has_mark(entry):
                 yield name
-        elif not (name == MARKDOWN and has_page):
+        elif not (name == MARKDOWN and has_report):
             yield name
 
 

@@ -161,6 +161,12 @@ def test_refuses_another_tools_file_in_an_older_report(tmp_path: Path, name: str
         check_output(tmp_path)
 
 
+@pytest.mark.parametrize("moved", OWN)
+def test_accepts_an_older_report_from_which_a_file_was_moved(tmp_path: Path, moved: str) -> None:
+    write_files(tmp_path, {name: text for name, text in OWN.items() if name != moved})
+    assert list(destination._foreign_files(Location.of(tmp_path))) == []
+
+
 @pytest.mark.parametrize("name", [*FOREIGN, "report.md", "tables", "tables/runs.parquet"])
 def test_refuses_a_file_that_only_has_the_name_of_a_part(tmp_path: Path, name: str) -> None:
     write_files(tmp_path, {name: FOREIGN.get(name, "mine")})
