@@ -70,6 +70,15 @@ def formats(content: Summary) -> list[str]:
     return [" ".join(text.split()).lower() for text in with_plain_labels]
 
 
+@pytest.mark.parametrize("edited", [False, True])
+def test_the_command_for_a_failure_of_edited_runs_needs_the_edits(edited: bool) -> None:
+    run = replace(night(1, "violated"), campaign_file="builtin:smoke")
+    failure = replace(failure_in(run, "loss"), campaign_file="builtin:smoke", example=run)
+    history = History(by_site=GroupedHistory((origin_of(failure, edited=edited),), ()))
+    (entry,) = build_overview(summary((run,), (failure,), history=history)).failures
+    assert entry.next_step.text == "at commit 0000000001" + ", with the same uncommitted edits" * edited
+
+
 def test_a_fixed_failure_is_in_the_past_and_listed_once() -> None:
     runs = tuple(night(number, "violated" if 3 <= number <= 40 else "held") for number in range(200))
     content = summary(runs, tuple(failure_in(run, "fixed") for run in runs[3:41]))
