@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from io import BytesIO
 from xml.etree import ElementTree
@@ -133,6 +134,23 @@ def test_the_banner_is_amber_and_gives_the_reason(found):
     assert shortfall_text(found)[-8:] in page
 
 
+def test_a_killed_run_of_an_earlier_commit_makes_the_banner_amber():
+    killed = replace(RUN, setup="old", commit="a" * 40, campaign="killed", verdict="unknown", unfinished=True)
+    content = summary((killed, replace(RUN, commit="b" * 40, started="2030-01-01T00:00:00Z")))
+    overview = build_overview(content, [Shortfall("unfinished", "1 run of killed did not finish")])
+    assert overview.status.verdicts == (("held", "1 of 1 run held"),)
+    assert overview.status.gaps == ("1 run of killed did not finish",)
+    assert '"--worst: var(--unknown)"' in page_html(content, overview)
+
+
+def test_a_lost_shard_of_an_earlier_commit_has_one_line():
+    lost = replace(ONE, commit="a" * 40)
+    runs = replace(RUN, setup="old", commit="a" * 40), replace(RUN, commit="b" * 40, started="2030-01-01T00:00:00Z")
+    content = summary(runs, history=History(missing=missing_runs([lost])[0]))
+    status = build_overview(content, judge(lost)).status
+    assert (len(status.gaps), status.untested) == (1, "planned runs missing")
+
+
 def test_a_killed_run_has_one_name_on_the_whole_page():
     night = Night("2026-03-01", None, held=1, known=0, violated=0, inconclusive=0, missing=0, reported=True)
     nights = night, replace(night, day="2026-03-02", unfinished=1)
@@ -140,6 +158,13 @@ def test_a_killed_run_has_one_name_on_the_whole_page():
     page = page_html(content, build_overview(content))
     assert "2026-03-02: 1 did not finish, 1 held" in page
     assert ">unfinished<" not in page
+
+
+def test_the_table_of_setups_names_a_killed_run_alike():
+    content = summary((RUN, replace(RUN, setup="sim", verdict="unknown", unfinished=True)))
+    overview = build_overview(content)
+    assert re.search(r"runs +did not finish +held", overview_text(overview))
+    assert ">unfinished<" not in page_html(content, overview)
 
 
 def test_a_new_store_says_that_its_history_starts_here():
