@@ -264,7 +264,7 @@ def test_renders_in_browser(report_dir: Path, browser: Any, width: int, scheme: 
     page.goto(address)
     page.evaluate("document.querySelectorAll('details').forEach(part => part.open = true)")
 
-    assert page.title().endswith(": 1 of 2 runs violated, 1 did not finish")
+    assert page.title().endswith(": 1 of 2 runs violated, 1 did not finish, a report plugin failed")
     assert page.evaluate("document.documentElement.scrollWidth <= innerWidth"), "something is wider than the page"
     pictures = [box.bounding_box() for box in page.locator(".plot svg").all()]
     assert all(box["height"] > 100 for box in pictures if box is not None)
