@@ -17,7 +17,10 @@ class PluginDefaults:
     undeclared_log_ends_raise: bool
     """Whether reading `log_ends` without `needs_log_ends` raises. Otherwise they are empty."""
     misspellings_raise: bool
-    """Whether a selector or strategy with a misspelt attribute is refused."""
+    """Whether a selector or strategy with a misspelt attribute is refused.
+
+    A misspelt `kcontroller_check` always is, because a replay without the rule would look like a fix.
+    """
 
 
 BY_RELEASE = {

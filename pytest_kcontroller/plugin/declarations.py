@@ -72,7 +72,7 @@ _OF_BASE_CLASSES = ("allows", "rank", TURNS)
 def check_declarations(plugin: object, *, is_selector: bool, where: str = "") -> None:
     """Raises UsageError if an attribute of this selector or strategy is misspelt or has an invalid value."""
     known = _known_names(plugin, _OF_SELECTOR if is_selector else _OF_STRATEGY)
-    problems = list(_misspellings(plugin, known)) if plugin_defaults().misspellings_raise else []
+    problems = list(_misspellings(plugin, known))
     with best_effort():  # a property is the plugin's code
         problems += _invalid_values(plugin, known)
     if is_selector:
@@ -91,6 +91,8 @@ def _known_names(plugin: object, names: Mapping[str, Suits]) -> Mapping[str, Sui
 
 def _misspellings(plugin: object, known: Mapping[str, Suits]) -> Iterator[str]:
     for found in find_misspellings(plugin, known):
+        if found.meant != OWN_RULE and not plugin_defaults().misspellings_raise:
+            continue
         is_option = found.meant == REASONS and isinstance(instance_attributes(plugin).get(found.name), str)
         if not is_option:
             yield str(found)

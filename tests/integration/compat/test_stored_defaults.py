@@ -192,6 +192,15 @@ def test_equal_ranks_move_a_leader_as_in_their_release(release, leader, plugin, 
     assert [row["leader"] for row in elections if row["t_us"] < 11_000_000][-1] == leader
 
 
+def test_a_misspelt_rule_cannot_make_an_old_run_look_fixed(pytester):
+    rule = "def kcontroller_chek(self, partition, reason, choice): ...\n\n    def rank("
+    pytester.makepyfile(misspelt_rule=PLUGIN.replace("def rank(", rule))
+    pytester.syspathinsert()
+    spec = RunSpec(campaign=ELECTION, plugins=("misspelt_rule",), schedule=StoredSchedule(1, ()))
+    with pytest.raises(UsageError, match="did you mean `kcontroller_check`"):
+        spec.load_campaign()
+
+
 def test_a_cut_in_a_shrunk_campaign_resets_unless_it_states_otherwise():
     """Before 0.4.0, every cut did."""
     cut = KILL.replace('"kill", target', '"partition", target')
