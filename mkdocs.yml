@@ -43,7 +43,7 @@ plugins:
         python:
           paths: [., chaos, plugins, reports]
           options:
-            allow_inspection: false # read the source; the docs environment does not install the package
+            allow_inspection: false # read the source, which needs no extra of the package
             extensions: [dataclasses, "docs/site_hooks.py:ForReaders"] # in this order
             filters: ["!^_", "^__call__$", "!^([PRT]|T_co)$"] # no private names or type variables
             members_order: source

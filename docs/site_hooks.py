@@ -1,4 +1,4 @@
-"""Hooks of the site build: for tables, for the search, and for the Python API pages.
+"""Hooks of the site build: for the parts that only the site has, for tables, for the search, and for the Python API pages.
 
 Each table cell is labelled with its column, and long names may wrap. On a small screen, extra.css then shows each row as
 a block, so no column is cut off.
@@ -11,6 +11,8 @@ from itertools import count
 from typing import Any
 
 import griffe
+
+from tests.tools.site_parts import with_site_parts
 
 FIXTURES = "pytest_kcontroller.fixtures."
 HARNESS_ONLY = {
@@ -40,10 +42,10 @@ _TAG = re.compile(r"<[^>]*>")
 
 
 def on_page_markdown(markdown: str, *, page: Any, **_: object) -> str:
-    """Ranks the manual first in the search, and the Python API last."""
+    """Inserts the parts that only the site has. Ranks the manual first in the search, and the Python API last."""
     if boost := SEARCH_BOOSTS.get(page.file.src_uri.partition("/")[0]):
         page.meta["search"] = {"boost": boost}
-    return markdown
+    return with_site_parts(markdown, f"docs/{page.file.src_uri}")
 
 
 def on_page_content(html: str, **_: object) -> str:

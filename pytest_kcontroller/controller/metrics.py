@@ -2,8 +2,6 @@
 
 Rates are reported as counts, and times as count, total and maximum. Source: kafka.controller.ControllerStats,
 KafkaController, ControllerEventManager (3.9).
-
-docs/4-internals/protocols.md defines each metric.
 """
 
 from __future__ import annotations
@@ -34,7 +32,7 @@ TIMERS = (
     "UncleanLeaderElectionEnableRateAndTimeMs",
     "UpdateMetadataResponseReceivedRateAndTimeMs",
 )
-"""These exist before their first event. docs/4-internals/protocols.md lists how the names differ from Kafka's."""
+"""These exist before their first event. Kafka 3.9 lacks the last, and also times ControllerShutdown and UpdateFeatures."""
 
 
 @dataclass(slots=True)

@@ -79,8 +79,12 @@ def test_table_cells_are_labelled_and_braces_are_kept(site: Path) -> None:
     assert not (site / "site_hooks.py").exists()
 
 
-def test_the_api_pages_find_their_source_without_an_install() -> None:
-    """`make docs` does not install the package, although the tests' build has it."""
+@pytest.mark.exhaustive
+def test_the_site_has_the_parts_that_are_not_committed(site: Path) -> None:
+    assert 'id="leader-in-isr"' in (site / "4-internals/invariants.html").read_text(encoding="utf-8")
+
+
+def test_the_api_pages_find_their_source_in_the_checkout() -> None:
     (folders,) = re.findall(r"(?m)^ +paths: \[(.+)\]", (ROOT / "mkdocs.yml").read_text())
     found = {path.name for folder in folders.split(", ") for path in (ROOT / folder).iterdir()}
     for page in (ROOT / "docs/api").glob("*.md"):

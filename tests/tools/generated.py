@@ -6,12 +6,13 @@ A whole file is text from a function; a part of a page stands between two commen
     <!-- generated: NAME -->
     ...
     <!-- end -->
+
+site_parts.py has the parts that only the site shows.
 """
 
 from __future__ import annotations
 
 import json
-import posixpath
 import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -20,7 +21,6 @@ from functools import partial
 from pathlib import Path
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.conformance import deliberate
 from pytest_kcontroller.broker.clients import CONTROLLER_ONLY_APIS
 from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.infra.kafka import broker, releases
@@ -33,7 +33,6 @@ from tests.tools import (
     controller_tables,
     fault_table,
     fidelity_tables,
-    history_tables,
     reference_tables,
     state_diagrams,
 )
@@ -61,13 +60,8 @@ class Generated:
         """The file as it should be, from the file as it is. Raises NoSuchPartError."""
         if self.part is None:
             return self.text()
-        return with_part(current, self.part, _with_relative_links(self.text(), self.path), where=self.path)
-
-
-def _with_relative_links(text: str, page: str) -> str:
-    """A generator's links start at the repository's root, so that it need not know its page."""
-    folder = posixpath.dirname(page)
-    return re.sub(r"(?<=\]\()docs/[^#)]+", lambda link: posixpath.relpath(link[0], folder), text)
+        text = reference_tables.with_relative_links(self.text(), self.path)
+        return with_part(current, self.part, text, where=self.path)
 
 
 def with_part(page: str, part: str, text: str, *, where: str) -> str:
@@ -134,11 +128,8 @@ FILES = (
     Generated("docs/3-reference/nodes.md", kafka_config.docs_table, part="kafka-settings"),
     Generated("docs/3-reference/nodes.md", controller_tables.selectors_table, part="stock-selectors"),
     *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
-    Generated("docs/4-internals/history.md", history_tables.docs_tables, part="history-kinds"),
     Generated("docs/4-internals/protocols.md", _served_versions, part="versions"),
-    Generated("docs/4-internals/protocols.md", deliberate.docs_table, part="controller-differences"),
     Generated("docs/2-other-uses/kafka-releases.md", releases.docs_table, part="releases"),
-    Generated("docs/4-internals/protocols.md", controller_tables.events_table, part="controller-events"),
     Generated("docs/images/partition-states.svg", state_diagrams.partition_machine),
     Generated("docs/images/replica-states.svg", state_diagrams.replica_machine),
     Generated("benchmarks/README.md", fault_table.table, part="faults-seen"),

@@ -1,4 +1,4 @@
-"""The deliberate differences between the controller of Kafka 3.9 and the built-in one. The manual shows this table."""
+"""The deliberate differences between the controller of Kafka 3.9 and the built-in one. The docs' site shows this table."""
 
 from __future__ import annotations
 

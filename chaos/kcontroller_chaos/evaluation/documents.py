@@ -193,12 +193,17 @@ class Verdicts(Findings):
     work: Work | None
     plugin_calls: list[PluginCalls]
     overloaded: list[str]
+    """The sessions that a stall of the host cost."""
     cut: list[str]
+    """FILE:LINE of each history line that a killed writer truncated. Such lines are ignored."""
     notes: list[str]
     unexpected: Outcome
     expected: list[str]
+    """The known failures that occurred, if nothing else is wrong with the run."""
     lapsed: list[str]
+    """The same for the entries whose date has passed."""
     did_not_come: list[str]
+    """The known failures whose faults were applied, but that did not occur under any name."""
     records: NotRequired[RecordCounts]
     outages: NotRequired[OutageSummary]
     respawns: NotRequired[list[Respawn]]

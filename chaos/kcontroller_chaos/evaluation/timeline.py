@@ -1,6 +1,6 @@
 """Builds timeline.json: spans of controllers, leaders, sessions and faults, and the failure windows.
 
-See docs/4-internals/formats.md.
+documents.py has its types.
 
 The timeline is only displayed; invariants read the history itself. It keeps both ZooKeeper's view and each node's own view,
 because they disagree about a zombie controller. An incomplete history gives a partial timeline.

@@ -3,6 +3,7 @@
 These keys of run.json (docs/4-internals/formats.md) need an explanation:
 
 - `selectors`, `assignment`: the plugins used, after command-line overrides.
+- `defaults`: the campaign's keys whose defaults depend on the release. A replay uses them where the file omits the key.
 - `plugin_versions`: for each third-party plugin: distribution and version, else `__version__`, else the file's SHA-256.
 - `versions`: has `kafka` only on the `kafka` backend, and `kafka_digest` only for the user's jars or an image.
 - `system`: the `[system]` table; `env` has names only, since values may be secret. It has `ports`, `templates`,

@@ -3,7 +3,12 @@
 To add a request, write its module, list it in HANDLERS and add its two schemas to wire/schemas. Requests that are
 controller events are in controller/requests instead.
 
-docs/4-internals/protocols.md lists the supported versions and the differences from Kafka.
+docs/4-internals/protocols.md lists the supported versions and the main differences from Kafka. These are the others:
+
+- After a lost ZooKeeper response, CreateTopics and DeleteTopics first check whether the topic was deleted or recreated.
+  As in Kafka, CreatePartitions and config changes do not, so they can apply to a recreated topic.
+- CreateTopics responds once the broker knows every leader, and DeleteTopics once the topic has left its metadata.
+- InitProducerId reserves blocks of ids in ZooKeeper, as Kafka did before 3.0.
 """
 
 from __future__ import annotations

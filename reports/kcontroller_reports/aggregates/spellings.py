@@ -1,6 +1,9 @@
 """Finds the failing lines that are one statement, such as before and after a formatter ran.
 
-docs/4-internals/trends.md (Several bugs in one function) has the rules.
+Lines that differ only in formatting are one statement. Unless they fail at the same commit, so are:
+
+- two assertions at one site, if a seed failed both with the same schedule and author's message;
+- a line and a wrapped part of it with the same site and message, because a traceback records only that part.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Runs the checks of a data workload once, and sums them up for the record invariants and figures.
 
-The result is the key `records` of verdicts.json, whose counts are listed in docs/4-internals/history.md.
+The result is the key `records` of verdicts.json.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from pytest_kcontroller.model.wording import abridge
 
 
 class RecordCounts(TypedDict):
-    """`records` in verdicts.json."""
+    """`records` in verdicts.json. Most of the counts that can be None are figures (docs/4-internals/formats.md)."""
 
     produced: int
     acknowledged: int
@@ -48,13 +48,17 @@ class RecordCounts(TypedDict):
     rewritten: int | None
     rewritten_by_cause: dict[str, int]
     diverged_by_cause: NotRequired[dict[str, int]]
+    """The records of followers that differ from the leader's after an allowed loss."""
     duplicates: int | None
     skipped: NotRequired[int | None]
     reprocessed: NotRequired[int | None]
     abandoned: NotRequired[int]
+    """The values whose last send by a `command` ended in an error, and that were never acknowledged."""
     expected: NotRequired[int]
     expected_lost: NotRequired[int | None]
+    """How often a message of `expect` is missing from its topic or at a consumer."""
     isr_shrinks: int
+    """The removals by leaders. Those by the controller do not count."""
     client_unavailable_s: float | None
 
 

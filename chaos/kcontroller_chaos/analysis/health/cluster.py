@@ -3,7 +3,9 @@
 Nothing here depends on what a controller reports about its own progress, so a stuck controller cannot excuse itself.
 The one exception is its wait for log ends, which counts only for a limited time.
 
-docs/4-internals/deadlines.md defines *connected*, *healthy* and *reachable*, and what each fault excuses.
+A node is *connected* while it runs and reaches ZooKeeper, and no fault holds up its events. The controller is *healthy*
+while a connected node owns /controller. A registered broker is *reachable* while a healthy controller's requests get
+through to it. docs/4-internals/deadlines.md lists what each fault excuses.
 """
 
 from __future__ import annotations

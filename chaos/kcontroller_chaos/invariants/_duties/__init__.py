@@ -3,7 +3,7 @@
 Each function in `DUTIES` yields the work that became due. Any write to a partition counts as progress,
 so work on a partition is due for one `PartitionPeriod` at most.
 
-The duties and their extra times are under Due work in docs/4-internals/deadlines.md.
+Every duty needs a healthy controller. docs/4-internals/deadlines.md (Due work) lists what is never due.
 """
 
 from __future__ import annotations

@@ -1,0 +1,33 @@
+"""The parts of the docs that only repeat the code. The site's build inserts them, and they are not committed.
+
+A page marks the place of a part with a comment, and tells other readers where the code is:
+
+    <!-- site only: NAME -->
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from kcontroller_chaos.conformance import deliberate
+from tests.tools import controller_tables, history_tables, reference_tables
+
+PARTS: Mapping[str, Callable[[], str]] = {
+    "controller-differences": deliberate.docs_table,
+    "controller-events": controller_tables.events_table,
+    "history-kinds": history_tables.docs_tables,
+    "invariants": reference_tables.invariant_rules,
+    "operations": partial(reference_tables.format_of, "kcontroller_chaos.history.operations"),
+    "recordings": partial(reference_tables.format_of, "kcontroller_chaos.conformance.recordings"),
+    "run-keys": partial(reference_tables.format_of, "kcontroller_chaos.history.rundir"),
+    "seams": reference_tables.seams_table,
+    "transactions": partial(reference_tables.format_of, "kcontroller_chaos.history.transactions"),
+}
+PLACE = re.compile(r"<!-- site only: (\S+) -->")
+
+
+def with_site_parts(text: str, page: str) -> str:
+    """Returns a page's text as the site shows it. `page` is its path in the repository."""
+    return PLACE.sub(lambda place: reference_tables.with_relative_links(PARTS[place[1]](), page), text)
