@@ -3,6 +3,4 @@
 Traffic flows from the program through a toxiproxy proxy (which has the faults) and a relay (where traffic.py tracks
 sessions) to ZooKeeper. Faults are verified with probes on both sides of the proxy (verification.py) and with
 ZooKeeper's four-letter words.
-
-docs/2-other-uses/zookeeper-reference.md lists the evidence of each fault.
 """

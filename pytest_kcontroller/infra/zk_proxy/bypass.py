@@ -3,7 +3,8 @@
 A program that was given a server's address, or read it from the ensemble's configuration, is unaffected by faults on
 the proxies. The test would then pass without testing anything.
 
-docs/2-other-uses/zookeeper-reference.md lists what counts as a bypass.
+The checks run at each fault, at each `heal` and at the end of a test with faults. They miss a client that exits between
+two checks, and one with only child watches, which ZooKeeper does not list.
 """
 
 from __future__ import annotations

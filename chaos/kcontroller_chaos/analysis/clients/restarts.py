@@ -9,6 +9,9 @@ A message that it has not reached again is then no evidence of a loss. With a ki
 
 With a stop before 60 s, outputs without a `consume` step leave it unknown: the consumer may write in intervals.
 
+Outputs do not show who wrote them. So a delayed write of the killed process can count as progress of the restarted one,
+for example if the broker stamps it with LogAppendTime.
+
 See docs/2-other-uses/service-workloads.md (Killed consumers).
 """
 

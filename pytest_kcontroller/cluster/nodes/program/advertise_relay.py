@@ -12,7 +12,8 @@ from the target itself or from a client goes straight to the listen address.
 A connection that its process has already closed has no known source. It is delivered only while no link to the target
 has a fault, so that it cannot pass a cut.
 
-docs/2-other-uses/service-nodes.md describes dropped connections and the differences from a real network.
+Unlike on a real network, a connection to a node that is down is accepted and then reset, and one over a cut link stays
+silent. The tunnel adds 2 bytes to each connection and to each chunk of data, which `limit_data` and `bandwidth` count.
 """
 
 from __future__ import annotations

@@ -3,7 +3,10 @@
 A connection whose two ends are attributed to the link's ends is proof, and fails the fault. Anything less is a note. On
 this machine, a closed connection has no process any more, so one that opens and closes between two polls is only a note.
 
-docs/2-other-uses/service-nodes.md lists what counts as a bypass, and docs/4-internals/verdicts.md what goes unnoticed.
+A bypass is a TCP connection, connected UDP socket or Unix socket between the two nodes, a connection to another link's
+proxy, or one to ZooKeeper that does not use the node's `{zk}`. Connections inside a node or from clients are none.
+
+docs/4-internals/verdicts.md lists what goes unnoticed.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
 """The lifecycle of a node that consists of several processes: the main process and everything that it starts.
 
-docs/2-other-uses/service-nodes.md describes faults on the main process alone, and commands that daemonize.
+If the main process exits by itself, the others are killed, unless the command daemonizes. The node then runs until its
+last process exits.
 """
 
 from __future__ import annotations
