@@ -4,7 +4,7 @@ SETTINGS is a JSON file with these keys:
 
     lines      the lines of a requirements file, and constraints that begin with `PIN`
     private    pairs of a package's name and the lines that require it by that name. The project takes such a package
-               from a source of its own, as in `[tool.uv.sources]`. The public index may have a stranger's package of
+               from a source of its own, as in `[tool.uv.sources]`. The public index may have an unrelated package of
                that name, so it is installed from another source or not at all.
     has_index  whether the project declares an index of its own. Any package may then be private, so pip must not know
                the public index.
@@ -37,7 +37,7 @@ def main(file: Path) -> int:
     lines += filter(_is_installed, constraints)  # an earlier layer may have chosen another version
     options = [line for line in lines if line.startswith("-")]
     if settings.get("has_index") and any(map(PUBLIC_INDEX.search, [*_configured_indexes(), *options])):
-        what = "the project has its own index, but pip also uses the public one, which may have a stranger's package"
+        what = "the project has its own index, but pip also uses the public one, which may have an unrelated package"
         hint = "make your index the only one, with PIP_INDEX_URL in the --base image; or use --image"
         sys.exit(f"kcontroller: in the runner: {what}\n  -> {hint}")
     urls = [line for line in lines if "/" in line and line not in options]

@@ -1,4 +1,4 @@
-"""Finds where a project takes packages from sources of its own. The public index may have a stranger's of the same name."""
+"""Finds where a project takes packages from sources of its own. The public index may have others of the same names."""
 
 from __future__ import annotations
 

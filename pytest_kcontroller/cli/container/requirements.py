@@ -134,7 +134,7 @@ def _refuse_private_sources(mapped: Sequence[str], indexes: Sequence[str]) -> No
     else:
         return
     raise UsageError(
-        f"the project {cause}, but the runner could install a stranger's public package of the same name",
+        f"the project {cause}, but the runner could install an unrelated public package of the same name",
         hint="run in your own environment with --image, or pass a --base whose pip uses your index",
     )
 
