@@ -1,4 +1,4 @@
-"""Apache Kafka's own controller among stub brokers. docs/2-other-uses/kafka-releases.md names this file."""
+"""Apache Kafka's own controller among stub brokers."""
 
 import pytest
 
