@@ -15,6 +15,7 @@ from kcontroller_chaos.conformance import deliberate
 from tests.tools import controller_tables, history_tables, reference_tables
 
 PARTS: Mapping[str, Callable[[], str]] = {
+    "command-options": reference_tables.command_options,
     "controller-differences": deliberate.docs_table,
     "controller-events": controller_tables.events_table,
     "history-kinds": history_tables.docs_tables,
