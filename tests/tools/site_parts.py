@@ -18,6 +18,7 @@ PARTS: Mapping[str, Callable[[], str]] = {
     "command-options": reference_tables.command_options,
     "controller-differences": deliberate.docs_table,
     "controller-events": controller_tables.events_table,
+    "fault-evidence": reference_tables.fault_evidence,
     "history-kinds": history_tables.docs_tables,
     "invariants": reference_tables.invariant_rules,
     "operations": partial(reference_tables.format_of, "kcontroller_chaos.history.operations"),
