@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import sys
 import tempfile
@@ -14,17 +13,29 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).parents[1]
+RELEASES = {
+    "0.1.0": "824345e",
+    "0.2.0": "10768fa",
+    "0.3.0": "7e1b4917",
+    "0.4.0": "8246fa7b",
+    "0.5.0": "4b555234",
+    "0.6.0": "f1a90a74",
+    "0.7.0": "b18b24e0",
+    "0.8.0": "7470fca0",
+    "0.9.0": "0a9c5e6a",
+    "1.0.0": "a211bfde",
+    "1.1.0": "26776c91",
+    "1.1.1": "dd0d9420",
+    "1.2.0": "58914a6b",
+    "1.2.1": "0e6769cf",
+    "1.3.0": "a37f35be",
+}
+"""The commit of each release. The commits up to 0.3.0 all report the version 0.1.0."""
 
 
 def commit_of(revision: str) -> str:
-    """The commit of a release in the table of docs/3-reference/compatibility.md.
-
-    Any other revision is returned unchanged.
-    """
-    found = re.search(
-        rf"(?m)^\| {re.escape(revision)} \| `(\w+)`", (ROOT / "docs/3-reference/compatibility.md").read_text()
-    )
-    return found[1] if found else revision
+    """The commit of a release. Any other revision is returned unchanged."""
+    return RELEASES.get(revision, revision)
 
 
 @contextmanager
