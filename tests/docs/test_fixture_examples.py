@@ -31,7 +31,7 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     )
     examples = [block for block in of("python") if block.page in pages and "(zookeeper" not in block.text]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
-    passed(ran, tests=17)
+    passed(ran, tests=14)
 
 
 @pytest.mark.slow

@@ -1,4 +1,7 @@
-"""KAFKA-9539: a delayed StopReplica stops a replica that was assigned to the broker again (before Kafka 2.6)."""
+"""KAFKA-9539: a delayed StopReplica stops a replica that was assigned to the broker again (before Kafka 2.6).
+
+No fault triggers it: the controller has one request in flight per broker, and brokers reject earlier controllers.
+"""
 
 from __future__ import annotations
 
