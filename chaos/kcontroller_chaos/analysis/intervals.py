@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -226,20 +227,22 @@ class Stretches:
 
         While slowdowns are active, work advances as if its bound were longer by their `extra_us`.
         """
-        edges_us: set[int] = set()
+        changes_us = defaultdict[int, int](int)  # time -> by how much the extra time changes then
         for slowdown in self.slowdowns:
-            edges_us.update((slowdown.start_us, slowdown.end_us))
+            extra_us = slowdown.extra_us if slowdown.start_us < slowdown.end_us else 0
+            changes_us[max(slowdown.start_us, start_us)] += extra_us
+            changes_us[max(slowdown.end_us, start_us)] -= extra_us
 
         at_us = start_us
         left_us = bound_us
-        for edge_us in sorted(t_us for t_us in edges_us if t_us > start_us):
-            extra_us = sum(slow.extra_us for slow in self.slowdowns if slow.start_us <= at_us < slow.end_us)
-            stretched_us = bound_us + extra_us
+        stretched_us = bound_us + changes_us.pop(start_us, 0)
+        for edge_us, change_us in sorted(changes_us.items()):
             done_us = (edge_us - at_us) * bound_us // stretched_us
             if done_us >= left_us:
                 return at_us + left_us * stretched_us // bound_us
             at_us = edge_us
             left_us -= done_us
+            stretched_us += change_us
         return at_us + left_us
 
 

@@ -62,6 +62,12 @@ def test_an_uninterrupted_timer_gets_the_extra_time_of_each_slowdown_that_touche
     assert Stretches(ALWAYS.spans, (slowdown,)).overdue(100, 200, 10, resume_us=50) == (100, deadline_us)
 
 
+def test_slowdowns_add_up_while_they_overlap():
+    stretches = Stretches(ALWAYS.spans, (Slowdown(-50, 50, 100), Slowdown(20, 80, 200), Slowdown(-90, -60, 900)))
+    # The work advances by 10 until 20, by 7 until 50, and by 10 until 80.
+    assert stretches.overdue(0, 500, 100) == (0, 153)
+
+
 def test_work_has_its_full_speed_between_two_standstills():
     stretches = Stretches(ALWAYS.spans, (Slowdown(0, 50, FOREVER), Slowdown(60, 90, FOREVER)))
     assert stretches.overdue(0, 200, 10) == (0, 60)
