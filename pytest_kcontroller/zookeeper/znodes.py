@@ -105,6 +105,7 @@ _MIN_INT32, _MAX_INT32 = -(2**31), 2**31 - 1
 """The range of Kafka's INT32, which is all that a request can carry."""
 _TOPIC_ID = re.compile(r"[A-Za-z0-9_-]{22}(==)?")
 """16 bytes in URL-safe base64 (org.apache.kafka.common.Uuid)."""
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _COMPACT = json.JSONEncoder(separators=(",", ":"))
 _CACHE_SIZE = 1024
 """The results that each decoder caches. Controllers, waits and invariants read the same few znodes again and again."""
@@ -280,7 +281,7 @@ def _endpoints(listeners: Sequence[tuple[str, str, str]]) -> tuple[Endpoint, ...
 
 def _text(value: object, field: str) -> str:
     """Raises ValueError unless `value` is a string without lone surrogates, which no request can carry."""
-    if not isinstance(value, str) or any("\ud800" <= char <= "\udfff" for char in value):
+    if not isinstance(value, str) or _SURROGATE.search(value):
         raise ValueError(f"{field} is {value!r}, not a valid string")
     return value
 
@@ -364,7 +365,11 @@ def _brokers(ids: Any) -> tuple[int, ...]:
     """Returns a JSON list as broker ids. Raises TypeError, ValueError or OverflowError."""
     if not isinstance(ids, list):
         raise TypeError(f"{ids!r} is not a list of brokers")
-    brokers = tuple(map(int, ids))
+    return _checked_brokers(tuple(map(int, ids)))
+
+
+@lru_cache(maxsize=_ISR_CACHE_SIZE)
+def _checked_brokers(brokers: tuple[int, ...]) -> tuple[int, ...]:
     if brokers and not _MIN_INT32 <= min(brokers) <= max(brokers) <= _MAX_INT32:
         raise ValueError(f"{brokers} has an id that does not fit in 32 bits")
     return brokers
@@ -397,7 +402,7 @@ def _decode_topic(name: str, data: bytes) -> TopicState:
     try:
         adding, removing = (dict((value.get(key) or {}).items()) for key in ("adding_replicas", "removing_replicas"))
         partitions = {
-            _int32(p): Assignment(
+            _int32(p): _shared_assignment(
                 _brokers(replicas),
                 _brokers(adding[p]) if p in adding else (),
                 _brokers(removing[p]) if p in removing else (),
@@ -413,6 +418,8 @@ def _decode_topic(name: str, data: bytes) -> TopicState:
 
 
 _decode_small_topic = lru_cache(maxsize=_CACHE_SIZE)(_decode_topic)
+_shared_assignment = lru_cache(maxsize=_ISR_CACHE_SIZE)(Assignment)
+"""A reassignment rewrites its whole topic, and the evaluation keeps every version."""
 
 
 def encode_reassignments(targets: Mapping[TopicPartition, Sequence[int]]) -> bytes:
