@@ -13,7 +13,7 @@ from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS, node_of
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
 from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import BrokerMetadata
@@ -33,8 +33,9 @@ class MetadataInTime(DeadlineInvariant):
         own = [node for node in model.nodes if _wrote_own_registrations(model, node)]
         truths = {"controller": [(term.start_us, [term.node]) for term in model.terms], "brokers": _live(model, own)}
         states = [(life, _states(life)) for life in timelines(history).lives]
-        views = _views(history, own)
+        updates = _updates_by_node(history)
         for node in model.nodes:
+            views = _views(updates.get(node, []), own)
             able = model.to_broker(node)
             starts = [(process.start_us, None) for process in model.processes[node]]
             for what, truth in truths.items():
@@ -45,14 +46,14 @@ class MetadataInTime(DeadlineInvariant):
                     stalls = [(term.start_us, term.end_us) for term in model.terms if term.node == node]
                 witness = {"node": node, "what": what}
                 catch_up = Obligation(NEVER, able, model.bound_us, seen, witness, stalls=stalls, aspect="cluster")
-                yield from lags(catch_up, truth, starts + views.get((node, what, _NO_PARTITION), []))
+                yield from lags(catch_up, truth, starts + views.get((what, _NO_PARTITION), []))
 
             for life, steps in states:
                 seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
                 catch_up = Obligation(
                     NEVER, able, model.bound_us, seen, {"node": node, **life.witness}, aspect="partition"
                 )
-                yield from lags(catch_up, steps, starts + views.get((node, life.tp.topic, life.tp.partition), []))
+                yield from lags(catch_up, steps, starts + views.get(life.tp, []))
 
 
 def _wrote_own_registrations(model: ClusterHealth, node: int) -> bool:
@@ -81,18 +82,24 @@ def _states(life: Life) -> list[Step]:
     return [*steps, (life.end_us, None)]
 
 
-def _views(history: History, nodes: list[int]) -> dict[tuple[int | None, str, int], list[Step]]:
-    """Maps (node, topic, partition) to the node's views. The controller and the brokers have `_NO_PARTITION`."""
-    views: dict[tuple[int | None, str, int], list[Step]] = {}
+def _updates_by_node(history: History) -> dict[int | None, list[Event]]:
+    updates: dict[int | None, list[Event]] = {}
     for event in history.of(BrokerMetadata):
-        node = node_of(event)
+        updates.setdefault(node_of(event), []).append(event)
+    return updates
+
+
+def _views(updates: list[Event], nodes: list[int]) -> dict[tuple[str, int], list[Step]]:
+    """Maps (topic, partition) to one node's views. The controller and the brokers have `_NO_PARTITION`."""
+    views: dict[tuple[str, int], list[Step]] = {}
+    for event in updates:
         t_us = event["t_us"]
         brokers = [broker for broker in event["brokers"] if broker in nodes]
-        views.setdefault((node, "controller", _NO_PARTITION), []).append((t_us, [event["controller"]]))
-        views.setdefault((node, "brokers", _NO_PARTITION), []).append((t_us, brokers))
+        views.setdefault(("controller", _NO_PARTITION), []).append((t_us, [event["controller"]]))
+        views.setdefault(("brokers", _NO_PARTITION), []).append((t_us, brokers))
         for topic, columns in event["topics"].items():
             rows = zip(*(columns[name] for name in BrokerMetadata.columns), strict=True)
             for number, leader, leader_epoch, isr, version in rows:
                 state = (leader, leader_epoch, isr, version)
-                views.setdefault((node, topic, number), []).append((t_us, state))
+                views.setdefault((topic, number), []).append((t_us, state))
     return views
