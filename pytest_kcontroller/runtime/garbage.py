@@ -6,11 +6,16 @@ import gc
 from collections.abc import Generator
 from contextlib import contextmanager
 
-GC_THRESHOLDS = (100_000, 10, 1_000)
+GC_THRESHOLDS = (100_000, 1_000, 1_000)
 """With Python's defaults, collection takes a seventh of a small simulation's time, and most of a large one's.
 
-With these, a small simulation ends before its first collection.
+With these, a small simulation ends before its first collection, and a large one scans each object only once.
 """
+
+
+def collect_run_garbage() -> None:
+    """Frees the cyclic garbage of a run under `GC_THRESHOLDS`, without scanning the process's old objects."""
+    gc.collect(1)
 
 
 @contextmanager
@@ -39,6 +44,6 @@ def rare_collections() -> Generator[None]:
     try:
         yield
     finally:
-        gc.collect(0)
+        collect_run_garbage()
         if previous != GC_THRESHOLDS:  # equal in a worker, or during a run in another thread, which restores them
             gc.set_threshold(*previous)

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from kcontroller_chaos.feed import EventSource, Feed, Tail
+from kcontroller_chaos.history.lines import KnownLines
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.rundir import RunDirectory
 from pytest_kcontroller.cluster.base import ClusterSettings
@@ -164,10 +165,11 @@ class BackendModule(Protocol):
         directory: RunDirectory,
         work: Callable[[Run], Coroutine[Any, Any, None]],
         limit_s: float,
-    ) -> None:
+    ) -> KnownLines | None:
         """Opens a run, calls `work` with a real-time limit of `limit_s`, and stops the run.
 
         The history is always written to `directory`. Raises EnvironmentFailure after recording `run.failed`.
+        Returns the lines that are still in memory, if any, so that the evaluation needs no second copy of them.
         """
         ...
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,9 @@ from pytest_kcontroller.errors import UsageError
 _decode = json.JSONDecoder().raw_decode
 _LINE_START = b'{"writer":"'
 
+KnownLines = Mapping[str, Sequence[Any]]
+"""For each writer, the event that each line of its file parses to, or None where the caller does not know it."""
+
 
 @dataclass(slots=True)
 class HistoryFile:
@@ -24,17 +28,23 @@ class HistoryFile:
     cut: str | None = None
 
 
-def read_lines(path: Path, *, legacy: bool = False, validated: set[int] | None = None) -> HistoryFile:
+def read_lines(
+    path: Path, *, legacy: bool = False, validated: set[int] | None = None, known: KnownLines | None = None
+) -> HistoryFile:
     """Reads one history file. `legacy` is the result of `upgrade.is_legacy_history`. Raises OSError.
 
     `validated` collects the hashes of valid lines, so that a repeated read of a growing history validates only new ones.
+    The events in `known` are used as they are.
     """
     found = HistoryFile()
-    lines = path.read_bytes().split(b"\n")
-    for number, line in enumerate(lines, start=1):
-        value = _parse(line)
-        if number == len(lines) and not isinstance(value, dict):
-            found.cut = f"{path}:{number}" if line else None
+    known_events = iter((known or {}).get(path.stem, ()))
+    for number, line in enumerate(_lines_of(path), start=1):
+        if (event := next(known_events, None)) is not None:
+            found.events.append(event)
+            continue
+        value = _parse(line.removesuffix(b"\n"))
+        if not line.endswith(b"\n") and not isinstance(value, dict):
+            found.cut = f"{path}:{number}"
             break
         if isinstance(value, dict):
             value = with_codes(upgrade_event(value) if legacy else value)
@@ -46,6 +56,15 @@ def read_lines(path: Path, *, legacy: bool = False, validated: set[int] | None =
             if validated is not None:
                 validated.add(hash(line))
     return found
+
+
+def _lines_of(path: Path) -> Iterator[bytes]:
+    """Yields the lines with their newlines. One without a newline is the last, even if its writer has completed it since."""
+    with path.open("rb") as file:
+        for line in file:
+            yield line
+            if not line.endswith(b"\n"):
+                return
 
 
 def looks_intact(path: str) -> bool:

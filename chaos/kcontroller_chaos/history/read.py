@@ -12,7 +12,7 @@ from typing import Any
 
 from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps, read_commit_delays
 from kcontroller_chaos.history.committed import read_all
-from kcontroller_chaos.history.lines import read_lines
+from kcontroller_chaos.history.lines import KnownLines, read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
 from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
@@ -117,17 +117,19 @@ class History:
         return {int(event["node"]): event for event in events[since:] if event["kind"] == kind.kind}
 
 
-def read_history(directory: Path, *, log_error: str | None = None, validated: set[int] | None = None) -> History:
+def read_history(
+    directory: Path, *, log_error: str | None = None, validated: set[int] | None = None, known: KnownLines | None = None
+) -> History:
     """Reads `history/*.jsonl` in the current format. A half-written last line is left out and listed in `cut`.
 
     Raises UsageError for an invalid line, naming its file and number, and for a run of a newer schema.
-    `validated` is as for `read_lines`.
+    `validated` and `known` are as for `read_lines`.
     """
     legacy = is_legacy_history(directory)
     events: list[dict[str, Any]] = []
     cut: list[str] = []
     for path in sorted(directory.glob("*.jsonl")):
-        file = read_lines(path, legacy=legacy, validated=validated)
+        file = read_lines(path, legacy=legacy, validated=validated, known=known)
         if file.invalid:
             raise file.invalid[0]
         events += file.events
