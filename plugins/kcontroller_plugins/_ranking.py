@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from dataclasses import replace
 from types import MappingProxyType
 from typing import Any
 
 from kcontroller_plugins import _rank_order
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.plugin_defaults import plugin_defaults
+from pytest_kcontroller.model.selection import replace_in_view
 
 
 class RankingSelector(ABC):
@@ -47,9 +47,10 @@ class RankingSelector(ABC):
         """Returns the view for `rank` and for the own rule, which must agree."""
         if reason != ElectionReason.PREFERRED or partition.brokers.leaders(partition.leader) <= 0:
             return partition
-        counts = dict(partition.brokers.leader_counts)
+        counts = dict(partition.brokers.leader_counts.items())
         counts[partition.leader] -= 1
-        return replace(partition, brokers=replace(partition.brokers, leader_counts=MappingProxyType(counts)))
+        table = partition.brokers.with_leader_counts(MappingProxyType(counts))
+        return replace_in_view(partition, partition.assignment, table, partition.log_ends)
 
 
 def _kafka_keeps_leader(partition: PartitionView, reason: ElectionReason) -> bool:

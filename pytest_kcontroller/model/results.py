@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from pytest_kcontroller.model.election import LeaderChoice
+from pytest_kcontroller.model.election import LeaderChoice, make_choice
 
 
 def from_numpy(value: Any) -> Any:
@@ -16,7 +16,9 @@ def from_numpy(value: Any) -> Any:
 def plain_choice(choice: Any) -> Any:
     if not isinstance(choice, LeaderChoice):
         return choice
-    return LeaderChoice(from_numpy(choice.leader), _plain_ids(choice.isr), _plain_ids(choice.recipients))
+    return make_choice(
+        leader=from_numpy(choice.leader), isr=_plain_ids(choice.isr), recipients=_plain_ids(choice.recipients)
+    )
 
 
 def plain_placement(placement: Any) -> Any:
@@ -27,4 +29,4 @@ def plain_placement(placement: Any) -> Any:
 
 def _plain_ids(ids: Any) -> Any:
     ids = from_numpy(ids)
-    return tuple(map(from_numpy, ids)) if isinstance(ids, list | tuple) else ids
+    return tuple(map(from_numpy, ids)) if isinstance(ids, (list, tuple)) else ids

@@ -13,7 +13,7 @@ from pytest_kcontroller.controller.decide.batch_cluster import BatchCluster
 from pytest_kcontroller.controller.decide.judge import ChoiceJudge, OwnRuleJudge
 from pytest_kcontroller.controller.decide.leader import Elections
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition, make_state
 from pytest_kcontroller.model.config_input import config_input, needs_config
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, SelectorBadAnswer
@@ -52,7 +52,7 @@ PREFERRED_ELECTION = Failure(ElectionReason.PREFERRED, (), "in a preferred elect
 
 def state_of(isr: tuple[int, ...]) -> LeaderAndIsr:
     """Returns the state in which the first member of this ISR leads."""
-    return LeaderAndIsr(leader=isr[0], leader_epoch=1, isr=isr, controller_epoch=1)
+    return make_state(leader=isr[0], leader_epoch=1, isr=isr, controller_epoch=1)
 
 
 class LayoutElections:
@@ -137,8 +137,8 @@ class LayoutElections:
         self._events.clear()
         with self._during(failure), closing(BatchCluster(context, configs)) as cluster:
             while chunk := dict(islice(remaining, CHUNK_SIZE)):
-                results = elections.elect(context, chunk, failure.reason, counts=counts, cluster=cluster)
-                leaders |= {tp: elected.state.leader for tp, elected in results if elected is not None}
+                choices = elections.choose(context, chunk, failure.reason, counts=counts, cluster=cluster)
+                leaders |= {tp: choice.leader for tp, choice in zip(chunk, choices, strict=True) if choice is not None}
                 for event in self._events:
                     if isinstance(event, SelectorBadAnswer):
                         timed_out = not elections.is_enabled(context, failure.reason)

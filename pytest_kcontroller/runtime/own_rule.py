@@ -28,6 +28,9 @@ class Ruling(NamedTuple):
     decided: bool = True
 
 
+_HOLDS = Ruling()
+
+
 def has_own_rule(plugin: object) -> bool:
     return declared_attribute(plugin, METHOD) is not None
 
@@ -78,7 +81,7 @@ class OwnRule:
         except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
             return Ruling(f"{METHOD} raised {safe_repr(error)}", format_traceback(error), decided=False)
         if result is None or result is True:
-            return Ruling()
+            return _HOLDS
         if result is False:
             return Ruling(f"{METHOD} returned False")
         return Ruling(f"{METHOD} returned {safe_repr(result)}; use assert, or return True or False", decided=False)

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.results import plain_choice
+from pytest_kcontroller.model.selection import copy_view
 
 
 class IsolatedSelector:
@@ -25,6 +24,6 @@ class IsolatedSelector:
         """Calls the selector. Does not validate its result or catch its exceptions."""
         if partition.brokers is not self._table:  # most partitions in a batch share one table
             self._table, self._table_copy = partition.brokers, partition.brokers.copy()
-        view = replace(partition, assignment=replace(partition.assignment), brokers=self._table_copy)
+        view = copy_view(partition, self._table_copy)
         choice: LeaderChoice | None = plain_choice(self._selector.select(view, reason))
         return choice

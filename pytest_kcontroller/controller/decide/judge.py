@@ -6,10 +6,8 @@ The judge only observes. It runs after the selector's time limit has ended, and 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
-from types import MappingProxyType
-from typing import NamedTuple
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.selector_failure import encode_view
@@ -18,23 +16,32 @@ from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model import situations
 from pytest_kcontroller.model.choice_rules import choice_problems
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
-from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView, make_choice
 from pytest_kcontroller.model.history import PluginBreach, PluginJudged, PluginRuleFailed, Record, SelectorDiffered
 from pytest_kcontroller.model.policies import SELECTOR_POLICIES, SETTLED_PREFERENCE, declared_waivers
-from pytest_kcontroller.model.selection import defines_preferred_leader
+from pytest_kcontroller.model.selection import copy_view, defines_preferred_leader
+from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, Ruling, has_own_rule
 
 MAX_INPUTS = 20
 """How many breaches of each rule in a batch are recorded with their input, which is long."""
 
 
-class Call(NamedTuple):
+@value(frozen=True, slots=True)
+class Call:
     """One call of the selector. Unless it is `valid`, the choice is that of the fallback."""
 
     tp: TopicPartition
     view: PartitionView
+    """The controller's own view, whose leader counts have moved on since the call."""
+    leader_counts: Mapping[int, int]
     choice: LeaderChoice | None
     valid: bool
+
+    def copy_input(self) -> PartitionView:
+        """Returns a new view as the selector got it, which a plugin may mutate."""
+        table = self.view.brokers.with_leader_counts(self.leader_counts)
+        return copy_view(self.view, table)
 
 
 class ChoiceJudge:
@@ -54,7 +61,7 @@ class ChoiceJudge:
         self._swings = Swings()
 
     def judge(self, context: Context, calls: Iterable[Call]) -> None:
-        """Judges one batch. The leader counts in a call's view are valid only until the next call is read."""
+        """Judges one batch."""
         counts = Counter[str]()
         counts_with_choice = Counter[str]()
         with_choice = 0
@@ -70,7 +77,7 @@ class ChoiceJudge:
             if not call.valid:
                 continue
             if self._own_rule is not None:
-                for_own_rule.append(_with_snapshot(call))
+                for_own_rule.append(call)
 
             builtin = self.builtin.select(call.view, self._reason)
             is_first_leader = call.tp not in context.leadership
@@ -105,15 +112,16 @@ class ChoiceJudge:
             yield situations.FAILED_LOG_DIR
 
     def _problems(self, call: Call, builtin: LeaderChoice | None) -> Iterator[tuple[str, str]]:
-        tp, view, choice, _ = call
+        view = call.view
+        choice = call.choice
         yield from choice_problems(choice, builtin, view, self._reason, defines_preferred=self._defines_preferred)
         if self._reason is ElectionReason.PREFERRED and choice is not None and choice.leader != view.leader:
-            yield SETTLED_PREFERENCE, self._swings.problem(tp, view, choice.leader)
+            yield SETTLED_PREFERENCE, self._swings.problem(call.tp, call.copy_input(), choice.leader)
 
     def _apply_own_rule(self, calls: list[Call], breaches: Counter[str]) -> None:
         if self._own_rule is None:
             return
-        arguments = [(_snapshot(call.view), self._reason, call.choice and replace(call.choice)) for call in calls]
+        arguments = [(call.copy_input(), self._reason, _copy_choice(call.choice)) for call in calls]
         failures: list[tuple[Call, Ruling]] = []
         for call, ruling in zip(calls, self._own_rule.apply(arguments), strict=True):
             if not ruling.decided:
@@ -129,7 +137,7 @@ class ChoiceJudge:
                     topic=call.tp.topic,
                     why=ruling.problem,
                     traceback=ruling.traceback,
-                    input=encode_view(call.view),
+                    input=encode_view(call.copy_input()),
                 )
             )
 
@@ -145,7 +153,7 @@ class ChoiceJudge:
         )
         breaches[rule] += 1
         if breaches[rule] <= MAX_INPUTS:
-            breach = replace(breach, traceback=ruling.traceback, input=encode_view(call.view))
+            breach = replace(breach, traceback=ruling.traceback, input=encode_view(call.copy_input()))
         self._record(breach)
 
 
@@ -153,22 +161,12 @@ class OwnRuleJudge(ChoiceJudge):
     """Applies only the selector's own rule, to choices that a built-in selector made in its place."""
 
     def judge(self, context: Context, calls: Iterable[Call]) -> None:
-        self._apply_own_rule(list(map(_with_snapshot, calls)), Counter())
-
-
-def _with_snapshot(call: Call) -> Call:
-    """Returns the call with the present leader counts."""
-    table = call.view.brokers
-    counts = MappingProxyType(dict(table.leader_counts))
-    view = replace(call.view, brokers=BrokerTable(table.brokers, counts, table.racks))
-    return Call(call.tp, view, call.choice, call.valid)
+        self._apply_own_rule(list(calls), Counter())
 
 
 def _leader(choice: LeaderChoice | None, otherwise: int) -> int:
     return otherwise if choice is None else choice.leader
 
 
-def _snapshot(view: PartitionView) -> PartitionView:
-    """Returns a view with the present leader counts, which shares nothing mutable with the controller."""
-    table = replace(view.brokers, leader_counts=MappingProxyType(dict(view.brokers.leader_counts)))
-    return replace(view, assignment=replace(view.assignment), brokers=table)
+def _copy_choice(choice: LeaderChoice | None) -> LeaderChoice | None:
+    return choice and make_choice(leader=choice.leader, isr=choice.isr, recipients=choice.recipients)

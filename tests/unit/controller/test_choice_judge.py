@@ -217,6 +217,31 @@ def test_the_own_rule_sees_each_input_and_the_selector_is_called_once():
     assert "assert choice.leader == 1" in breach.traceback
 
 
+def test_a_plugin_that_mutates_its_view_changes_neither_the_rules_input_nor_the_record():
+    seen = []
+
+    def mutate(partition):
+        object.__setattr__(partition.assignment, "replicas", (3,))
+        object.__setattr__(partition.brokers, "leader_counts", {})
+        object.__setattr__(partition, "isr", (3,))
+
+    def select(self, partition, reason):
+        mutate(partition)
+        return LeaderChoice(1, (1, 2))
+
+    def check(self, partition, reason, choice):
+        seen.append((partition.assignment.replicas, partition.isr, partition.brokers.leaders(1)))
+        mutate(partition)
+        return False
+
+    cluster = Cluster(returning(None, select=select, kcontroller_check=check), partitions=2)
+    assert cluster.elect() == [1, 1]
+    assert seen == [((0, 1, 2), (0, 1, 2), 0), ((0, 1, 2), (0, 1, 2), 1)]
+    first, second = (breach.input for breach in cluster.of("plugin.breach"))
+    assert '"replicas":[0,1,2]' in first and '"isr":[0,1,2]' in first
+    assert '{"id":1}' in first and '{"id":1,"leaders":1}' in second
+
+
 @pytest.mark.parametrize("leader", [2, None])
 def test_the_own_rule_gets_a_copy_of_the_choice_or_none(leader):
     def check(self, partition, reason, choice):

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import FrozenInstanceError, dataclass, field
 
 import pytest
 
-from pytest_kcontroller.model.cluster import LeaderAndIsr, make_state
+from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, make_state
 from pytest_kcontroller.model.values import fast_constructor
 from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.messages import StopReplicaPartitionState
@@ -33,10 +33,18 @@ def test_rejects_missing_or_unknown_field() -> None:
         make_state(leader=1, leader_epoch=2, isr=(), controller_epoch=4, color=1)  # type: ignore[call-arg]
 
 
-def test_rejects_class_with_default_factory() -> None:
+def test_requires_a_field_with_a_default_factory() -> None:
     @dataclass
     class Listed:
         items: list[int] = field(default_factory=list)
 
-    with pytest.raises(TypeError, match="Listed has a __post_init__ or a default factory"):
-        fast_constructor(Listed)
+    with pytest.raises(TypeError, match="items"):
+        fast_constructor(Listed)()
+
+
+def test_a_frozen_class_stays_frozen() -> None:
+    assignment = fast_constructor(Assignment)(replicas=(1, 2), adding=(2,))
+
+    assert assignment == Assignment((1, 2), adding=(2,))
+    with pytest.raises(FrozenInstanceError):
+        assignment.replicas = (2,)  # type: ignore[misc]
