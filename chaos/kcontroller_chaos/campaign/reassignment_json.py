@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.campaign.listing import ListedPartition, Listing, observers_error
-from kcontroller_chaos.catalogue.key import short_repr
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import short_repr
 from pytest_kcontroller.model.text_files import parse_json
 
 CURRENT = "current"

@@ -7,8 +7,7 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 
 from kcontroller_chaos.campaign.sequences import Chain
-from kcontroller_chaos.catalogue.key import short_repr
-from pytest_kcontroller.model.text import clean_pasted
+from pytest_kcontroller.model.text import clean_pasted, short_repr
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 MAX_SEEDS = 1_000_000

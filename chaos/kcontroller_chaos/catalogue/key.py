@@ -25,8 +25,8 @@ from kcontroller_chaos.history.former import renamed_hint
 from kcontroller_chaos.workloads.workload import KEY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text import short_repr
 
-MAX_REPR = 60
 MAX_NUMBER = 10**9
 """The upper bound of a key that declares none."""
 
@@ -262,12 +262,6 @@ def _merged(by_owner: Mapping[str, Key], word: str, unless_alike: bool) -> Key:
 def format_literal(value: object) -> str:
     """Formats a value as in a campaign file."""
     return json.dumps(value)
-
-
-def short_repr(value: object) -> str:
-    """Returns the repr of a value, truncated if it is long."""
-    text = repr(value)
-    return text if len(text) <= MAX_REPR else f"{text[:MAX_REPR]}..."
 
 
 class InvalidKeyError(UsageError):

@@ -9,14 +9,13 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.catalogue.key import short_repr
 from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.read import Event, History, read_history
 from kcontroller_chaos.history.rundir import read_json
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import LeaderElected
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.text import printable, short_repr
 
 _INPUTS = {
     "versions": "the version of kcontroller or Python",

@@ -73,6 +73,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    if args.owns_process:
+        _preload()
     from pytest_kcontroller.cli.placement.cluster_input import read_cluster
     from pytest_kcontroller.cli.placement.summary import proposal_lines
     from pytest_kcontroller.planner.layout_elections import SelectorFailedError
@@ -97,6 +99,15 @@ def run(args: argparse.Namespace) -> int:
         return verdict.status
     _write_plan(args, cluster, proposal)
     return ExitCode.OK
+
+
+def _preload() -> None:
+    """Imports what a plan needs. Users' plugins load later, so that their files are still flushed at exit."""
+    from pytest_kcontroller.runtime.garbage import long_lived
+
+    with long_lived():
+        from pytest_kcontroller.cli.placement import cluster_input, summary  # noqa: F401
+        from pytest_kcontroller.planner import selector_plan, strategy_plan  # noqa: F401
 
 
 def _check_options(args: argparse.Namespace) -> None:
@@ -152,11 +163,16 @@ def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
 
 def _showing(progress: Progress) -> AbstractContextManager[None]:
     """Returns a block during which a terminal shows the progress."""
-    from kcontroller_chaos.search.stopwatch import stopwatch
     from pytest_kcontroller.cli.output.screen import Screen, duration
+    from pytest_kcontroller.runtime.system_clock import monotonic_ns
 
-    elapsed_s = stopwatch()
-    return Screen(sys.stderr).progress(lambda: f"{progress.text} ({duration(elapsed_s())})", after_s=QUIET_S)
+    started_ns = monotonic_ns()
+
+    def describe() -> str:
+        elapsed_s = (monotonic_ns() - started_ns) / 1e9
+        return f"{progress.text} ({duration(elapsed_s)})"
+
+    return Screen(sys.stderr).progress(describe, after_s=QUIET_S)
 
 
 def _choice(args: argparse.Namespace) -> Choice:
