@@ -18,6 +18,9 @@ from pytest_kcontroller.testing.rules import Case
 
 T = TypeVar("T")
 
+MIN_POLL_S = 0.01
+_MAX_POLL_S = 0.05
+_POLLS_PER_LIMIT = 20
 _SIZE = 1 << 16
 _BATCH, _STARTED, _USED, _LIMIT = range(4)
 _TIMER_SIZE = 4 * 8
@@ -61,6 +64,11 @@ class Timer:
     @limit_s.setter
     def limit_s(self, seconds: float) -> None:
         self._numbers[_LIMIT] = seconds
+
+    @property
+    def poll_s(self) -> float:
+        """How often the parent reads this timer."""
+        return min(max(self.limit_s / _POLLS_PER_LIMIT, MIN_POLL_S), _MAX_POLL_S)
 
     @property
     def expired(self) -> bool:

@@ -18,15 +18,12 @@ import psutil
 from pytest_kcontroller.runtime.loading import LOAD_S
 from pytest_kcontroller.runtime.platforms import LINUX, WINDOWS
 from pytest_kcontroller.runtime.scale import scale_timeout
-from pytest_kcontroller.testing.progress import Progress, Timer
+from pytest_kcontroller.testing.progress import MIN_POLL_S, Progress, Timer
 
 CLOCK_ERROR_S = 0.05 if WINDOWS else 0.0
 """Extends each limit. Windows counts CPU time in ticks of 16 ms, and charges a whole tick to the call that it meets."""
 REFERENCE_FACTOR = 3
 """Allows for a scheduler that prefers the parent, as Windows does with a foreground process."""
-_POLLS_PER_LIMIT = 20
-_MIN_POLL_S = 0.01
-_MAX_POLL_S = 0.05
 _SPINS_PER_POLL = 20
 _BLOCKED = (psutil.STATUS_SLEEPING, psutil.STATUS_DISK_SLEEP)
 
@@ -73,7 +70,7 @@ class ReferenceMeter:
         if self._waited_s < self._limit_s:
             return False
         for _ in range(_SPINS_PER_POLL):
-            spent_s = _spin(_MIN_POLL_S)
+            spent_s = _spin(MIN_POLL_S)
             if self._timer.batch != self._batch or (self._batch and not self._timer.in_call):
                 break
             self._available_s += spent_s
@@ -97,7 +94,7 @@ def watch(worker: subprocess.Popen[bytes], findings: Path, progress: Progress) -
     Batch 0 of `progress.calls` is the loading of the plugin.
     """
     timers = (progress.calls, progress.own_rule)
-    poll_s = min(max(progress.calls.limit_s / _POLLS_PER_LIMIT, _MIN_POLL_S), _MAX_POLL_S)
+    poll_s = progress.calls.poll_s
     meters: dict[Timer, tuple[int, Meter]] = {}
     while True:
         threading.Event().wait(poll_s)

@@ -93,6 +93,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    if args.scenarios and args.owns_process:
+        _preload()
     from pytest_kcontroller.model.text import printable
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.runtime.own_rule import has_own_rule
@@ -146,6 +148,14 @@ def run(args: argparse.Namespace) -> int:
     else:
         print("\n".join(map(printable, _lines(subject, report))))
     return ExitCode.VIOLATED if report.violations else ExitCode.UNKNOWN if report.checked_nothing else ExitCode.OK
+
+
+def _preload() -> None:
+    """Imports what the scenarios need. Users' plugins load later, so that their files are still flushed at exit."""
+    from pytest_kcontroller.runtime.garbage import long_lived
+
+    with long_lived():
+        from pytest_kcontroller.cli.catalogues import plugin_verdict  # noqa: F401
 
 
 def _accept_broker_racks(args: argparse.Namespace) -> None:
