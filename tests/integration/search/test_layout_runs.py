@@ -89,3 +89,11 @@ def test_the_layout_benchmark_runs() -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(60), check=False)
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout)["run_cpu_s"] > 0
+
+
+@pytest.mark.exhaustive
+def test_the_drain_benchmark_runs() -> None:
+    command = [sys.executable, Path(__file__).parents[3] / "benchmarks/drain.py", "--partitions", "40"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(60), check=False)
+    assert done.returncode == 0, done.stderr
+    assert "CPU s" in done.stdout
