@@ -4,6 +4,7 @@
 
     small        3 runs, against a bare Spark session that runs one query and writes one Parquet file; with the
                  Spark jobs and py4j calls of each, counted in a separate call
+    cached       3 runs with a written class cache, against `--against`; KCONTROLLER_JAVA selects the Java
     directories  10,000 run directories, against release 0.2.0 or `--against`, on runs that it created
     shards       10,000 and 100,000 runs in shard summaries
     store        adding 100 runs to a store of 100,000, against a report on those 100 alone
@@ -279,6 +280,17 @@ class Benchmark:
             name = "bare session, the report's settings"
             yield f"counts: {name}", count_calls(BARE_SESSIONS[name], Path(out, "counts"))
 
+    def cached(self) -> Iterator[tuple[str, Figures]]:
+        against = self.args.against
+        with worktree(against) as tree:
+            runs = self.inputs.directories(3, tree)
+            self.warm_up(tree)
+            rounds = [[self.report(runs, tree=tree), self.report(runs)] for _ in range(self.args.rounds)]
+        release, current = _medians(rounds)
+        yield f"3 runs, {against}", release
+        yield "3 runs, current", current
+        yield f"ratio: 3 runs, current / {against}", _ratio(current, release)
+
     def directories(self) -> Iterator[tuple[str, Figures]]:
         count, against = self.args.directories, self.args.against
         with worktree(against) as tree:
@@ -329,7 +341,7 @@ class Benchmark:
         yield "ratio: Spark / DuckDB", _ratio(figures["Spark"], figures["DuckDB"])
 
 
-SECTIONS = ("small", "directories", "shards", "store", "duckdb")
+SECTIONS = ("small", "cached", "directories", "shards", "store", "duckdb")
 
 
 def _medians(rounds: Sequence[Sequence[Figures]]) -> list[Figures]:
@@ -349,7 +361,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=SECTIONS, default=SECTIONS, help="the sections to measure")
     parser.add_argument("--cache", type=Path, help="directory that keeps the inputs")
     parser.add_argument("--prepare", action="store_true", help="only create the inputs in --cache")
-    parser.add_argument("--against", default=RELEASE, metavar="REVISION", help="the baseline of `directories`")
+    parser.add_argument("--against", default=RELEASE, metavar="REVISION", help="the baseline of `cached` and `directories`")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--warm-up", type=int, default=ARCHIVE_AFTER_REPORTS + 1, help="number of unmeasured reports")
     parser.add_argument("--real", type=int, default=100, help="number of real runs")

@@ -153,7 +153,7 @@ def _class_data(java: Path, folder: Path, conf: Mapping[str, str]) -> ClassData:
         return ClassData(None, folder)
     classes = ClassData.of("spark", java, spark_jars(), folder, after=ARCHIVE_AFTER_REPORTS)
     if classes.write_timeout_s and shutil.disk_usage(folder).free < _ARCHIVE_FREE_BYTES:
-        return ClassData(None, classes.output)
+        return ClassData(None, classes.output, classes.base)
     return classes
 
 

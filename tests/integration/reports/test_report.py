@@ -30,7 +30,7 @@ from kcontroller_reports.spark.session import ARCHIVE_AFTER_REPORTS, spark_jars
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.cache import cache_directory, copy_atomically
 from pytest_kcontroller.infra.jvm.class_data import ClassData
-from pytest_kcontroller.infra.jvm.java import find_java, shares_classes, spark_requirement
+from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import stored_runs
 
@@ -802,20 +802,20 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     shared_cache = cache_directory()
     monkeypatch.setenv("KCONTROLLER_CACHE", str(tmp_path / "cache"))
     java = find_java(spark_requirement())
-    keeps = shares_classes(java)  # not with a Java that has no base class archive
     for _ in range(ARCHIVE_AFTER_REPORTS):  # earlier reports
         before = ClassData.of("spark", java, spark_jars(), tmp_path, after=ARCHIVE_AFTER_REPORTS)
     done = command(*[tmp_path / name for name in given], "-o", tmp_path / "out", TMPDIR=str(temporary), **foreign)
 
     assert done.returncode == 4  # for the killed run, regardless of the verdicts
-    assert before.options == (), "not yet"
+    assert before.cached is None, "not yet"
     now = ClassData.of("spark", java, spark_jars(), tmp_path, after=ARCHIVE_AFTER_REPORTS)
-    assert (now.cached is not None and now.cached.stat().st_size > 50_000_000) == keeps
+    assert now.cached is not None
+    assert now.cached.stat().st_size > 50_000_000
     stderr = done.stderr.replace(str(tmp_path), "TMP").splitlines()
     assert [line for line in stderr if line.startswith("...")] == [
         "... looking for runs", "... starting Spark, which takes a while", "... reading 5 runs",
         "... drawing the page", "... writing the tables",
-        *(["... caching Spark's classes to speed up later reports"] if keeps else []),
+        "... caching Spark's classes to speed up later reports",
     ]  # fmt: skip
     assert [line for line in stderr if not line.startswith("...")] == [
         "TMP/runs/zombie/seed-3: given twice; counted once",
