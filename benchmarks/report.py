@@ -361,7 +361,9 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=SECTIONS, default=SECTIONS, help="the sections to measure")
     parser.add_argument("--cache", type=Path, help="directory that keeps the inputs")
     parser.add_argument("--prepare", action="store_true", help="only create the inputs in --cache")
-    parser.add_argument("--against", default=RELEASE, metavar="REVISION", help="the baseline of `cached` and `directories`")
+    parser.add_argument(
+        "--against", default=RELEASE, metavar="REVISION", help="the baseline of `cached` and `directories`"
+    )
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--warm-up", type=int, default=ARCHIVE_AFTER_REPORTS + 1, help="number of unmeasured reports")
     parser.add_argument("--real", type=int, default=100, help="number of real runs")

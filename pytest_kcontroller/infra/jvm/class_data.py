@@ -14,6 +14,7 @@ import hashlib
 import logging
 import os
 import subprocess
+import tempfile
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -54,7 +55,7 @@ class ClassData:
         inputs = [java.resolve(), *classpath_jars(classpath)]
         base = None
         if not shares_classes(java):
-            base = _base_archive(java, cache / "classes", directory)
+            base = _base_archive(java, cache / "classes")
             if base is None:  # then no JVM can write an archive, and Java 17 exits when it is asked to
                 return cls(None, output)
             inputs.append(base)  # an archive fits only the very file that it extends
@@ -97,18 +98,23 @@ class ClassData:
             _log.debug("cannot cache the class archive of %s: %s", self.output.stem, error)
 
 
-def _base_archive(java: Path, folder: Path, directory: Path) -> Path | None:
-    """Returns the base archive in `folder`, or None if this Java maps none. A missing one is written in `directory`."""
+def _base_archive(java: Path, folder: Path) -> Path | None:
+    """Returns the base archive in `folder`, which is written if it is missing. Returns None if this Java maps none."""
     base = folder / f"base-{_key([java.resolve()])}.jsa"
     if not base.exists():
-        written = ClassData(base, directory / "base.jsa")
         with suppress(OSError, subprocess.SubprocessError):  # starts are then only slower
             folder.mkdir(parents=True, exist_ok=True)
             if os.access(folder, os.W_OK):
-                run_java(java, "-Xshare:dump", "-Xmx128m", *_mapping(written.output))
-                written.keep()
-                written.output.unlink()
+                _write_base_archive(java, base)
     return base if base.exists() and shares_classes(java, *_mapping(base)) else None
+
+
+def _write_base_archive(java: Path, base: Path) -> None:
+    """Takes about a second. Raises OSError or SubprocessError."""
+    with tempfile.TemporaryDirectory() as directory:
+        archive = ClassData(base, Path(directory, "base.jsa"))
+        run_java(java, "-Xshare:dump", "-Xmx128m", *_mapping(archive.output))
+        archive.keep()
 
 
 def _mapping(*archives: Path | None) -> tuple[str, ...]:

@@ -34,8 +34,14 @@ if TYPE_CHECKING:
 EXIT_TIMEOUT_S = 10.0
 """How long to wait for the JVM to exit."""
 
-OPTIONS = "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:-UsePerfData -Xshare:auto"
-"""Short jobs need a fast start, so use the serial collector and only the first compiler tier."""
+OPTIONS = (
+    "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:-UsePerfData -Xshare:auto"
+    " -XX:MetaspaceSize=256m"
+)
+"""Short jobs need a fast start, so use the serial collector and only the first compiler tier.
+
+With the default MetaspaceSize, the JVM collects the whole heap each time that Spark's classes outgrow their space.
+"""
 
 LOG = "spark.log"
 

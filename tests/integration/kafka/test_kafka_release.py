@@ -68,7 +68,7 @@ def test_the_second_broker_maps_the_classes_of_the_first(
     release = kafka_release(RELEASE)
     monkeypatch.setenv("KCONTROLLER_CACHE", str(tmp_path / "cache"))
     release.start_broker(zookeeper, id=1).stop()
-    (kept,) = (tmp_path / "cache" / "classes").iterdir()
+    (kept,) = (tmp_path / "cache" / "classes").glob("kafka-broker-*")
     pid = release.start_broker(zookeeper, id=2).pid
     assert pid is not None
     assert str(kept) in [mapped.path for mapped in psutil.Process(pid).memory_maps()]

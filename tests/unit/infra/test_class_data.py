@@ -82,7 +82,7 @@ def test_a_replaced_base_archive_gets_a_new_archive(jars: Path, tmp_path: Path) 
 
 def test_no_archive_is_written_once_the_base_archive_is_deleted(jars: Path, tmp_path: Path) -> None:
     write_java_without_base(jars / "java")
-    classes = of(jars, tmp_path)
+    classes = of(jars, tmp_path / "not yet created")
     assert classes.base is not None
     assert classes.options[-2] == f"-XX:SharedArchiveFile={classes.base}"
     classes.base.unlink()
