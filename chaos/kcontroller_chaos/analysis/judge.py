@@ -53,16 +53,25 @@ _MET = Ruling(MET)
 _UNDECIDED = Ruling(UNDECIDED, enforced=False)
 
 
+def is_prompt(obligation: Obligation) -> bool:
+    """Whether the work was done within its bound, so that the obligation is met whatever the work needed.
+
+    Such an obligation stays valid as the history grows, although its `needs` end with the history.
+    """
+    since_us, until_us = obligation.span
+    return until_us - since_us <= obligation.bound_us
+
+
 def decide(obligation: Obligation, end_us: int = FOREVER) -> Ruling:
     """Returns the ruling on one obligation. `end_us` is when the observation ended.
 
     Work that outlasted its bound is waived if a fault interrupted or slowed what it needs. It is undecided if the run
     ended first, or if it could not be done for another reason.
     """
+    if is_prompt(obligation):
+        return _MET
     since_us, until_us = obligation.span
     bound_us = obligation.bound_us
-    if until_us - since_us <= bound_us:
-        return _MET
     if (missed := _missed(obligation, end_us)) is not None:
         return Ruling(VIOLATED, missed=missed)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Set
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.facts.changes import TopicChange
@@ -44,7 +44,6 @@ class Leftovers:
     def __init__(self, history: History) -> None:
         self._history = history
         self._facts = facts_of(history)
-        self._requests = _requests_by_replica(history)
         self.removals: list[Removal] = []
         self._assigned_us: dict[TopicPartition, int] = {}
         """When each partition's assignment last changed."""
@@ -52,8 +51,16 @@ class Leftovers:
         self._undeleted: set[_Replica] = set()
         self._blocks = defaultdict[_Replica, list[Span]](list)
         """For each recreation of its topic, the span in which a replica may block it."""
+        # Only a topic that is changed or recreated can have a removal, or be blocked.
+        changed = {change.name for change in self._facts.topics if change.before and not change.deleted}
         for change in self._facts.topics:
-            self._apply(change)
+            if change.name in changed or change.name in self._recreations:
+                self._apply(change)
+
+    @cached_property
+    def _requests(self) -> dict[_Replica, list[Event]]:
+        """Only a reassignment or a recreated topic needs these."""
+        return _requests_by_replica(self._history)
 
     def may_block(self, node: int, tp: TopicPartition, t_us: int = FOREVER) -> bool:
         """Whether the node may have a leftover of an earlier topic, and so reject the partition that exists at `t_us`."""

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kcontroller_chaos.history.transactions import WIPE
-from kcontroller_chaos.history.txnlog import CorruptLogError, TxnLogReader, log_files
+from kcontroller_chaos.history.txnlog import CorruptLogError, Decode, TxnLogReader, decode_txn, log_files
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.zookeeper.wipes import find_archive, wipe_time_ms
 from pytest_kcontroller.zookeeper.txn import Txn
@@ -43,9 +43,9 @@ class _Proposed:
 class CommittedReader:
     """Reads the logs of an ensemble's servers, even while the servers write them, die and restart."""
 
-    def __init__(self, directories: Sequence[Path]) -> None:
+    def __init__(self, directories: Sequence[Path], decode: Decode = decode_txn) -> None:
         self._directories = directories
-        self._readers = [TxnLogReader(directory) for directory in directories]
+        self._readers = [TxnLogReader(directory, decode=decode) for directory in directories]
         self._majority = len(directories) // 2 + 1
         self._proposed: dict[int, _Proposed] = {}
         """Transactions that are not known to be committed, by zxid."""
@@ -120,10 +120,13 @@ class LogReader:
     ZooKeeper's zxids restart after a wipe, so the N-th wipe adds N << WIPE_SHIFT to them. The wipe itself is a transaction.
     """
 
-    def __init__(self, directories: Sequence[Path], since: LogPosition | None = None) -> None:
+    def __init__(
+        self, directories: Sequence[Path], since: LogPosition | None = None, decode: Decode = decode_txn
+    ) -> None:
+        self._decode = decode
         self._directories = directories
         self._since = since
-        self._reader = _between_wipes(directories, since)
+        self._reader = self._between_wipes(directories, since)
         self._wipes = 0
         self._last_zxid = 0
 
@@ -131,13 +134,13 @@ class LogReader:
         """Returns the transactions committed since the last poll, in order. Raises CorruptLogError."""
         txns: list[Txn] = []
         while archives := self._next_archives():
-            txns += self._new(_between_wipes(archives, self._since).poll())
+            txns += self._new(self._between_wipes(archives, self._since).poll())
             self._wipes += 1
             self._last_zxid = 0
             self._since = None
             time_ms = wipe_time_ms(archives[0])
             txns.append(Txn(zxid=self._wipes << WIPE_SHIFT, session=0, cxid=0, time_ms=time_ms, type=WIPE))
-            self._reader = _between_wipes(self._directories, None)
+            self._reader = self._between_wipes(self._directories, None)
         return (*txns, *self._new(self._reader.poll()))
 
     def waited_for_majority(self, zxid: int) -> bool:
@@ -146,6 +149,11 @@ class LogReader:
             return False
         server_zxid = zxid - (self._wipes << WIPE_SHIFT)
         return server_zxid > 0 and server_zxid not in self._reader.inherited
+
+    def _between_wipes(self, directories: Sequence[Path], since: LogPosition | None) -> TxnLogReader | CommittedReader:
+        if len(directories) == 1:
+            return TxnLogReader(directories[0], since, self._decode)
+        return CommittedReader(directories, self._decode)
 
     def _next_archives(self) -> list[Path]:
         """Returns each server's log from before the next wipe, or [] unless all servers have been wiped."""
@@ -163,13 +171,9 @@ def reader_of(directories: Sequence[Path], since: LogPosition | None = None) -> 
     return LogReader(directories, since)
 
 
-def _between_wipes(directories: Sequence[Path], since: LogPosition | None) -> TxnLogReader | CommittedReader:
-    return TxnLogReader(directories[0], since) if len(directories) == 1 else CommittedReader(directories)
-
-
-def read_all(directory: Path) -> tuple[Txn, ...]:
+def read_all(directory: Path, decode: Decode = decode_txn) -> tuple[Txn, ...]:
     """Returns every transaction in a run's `zookeeper` directory. Raises CorruptLogError, also if there is no log file."""
     directories = sorted(directory.glob(SERVERS)) or [directory]
     if not log_files(directory) and find_archive(directories[0], 1) is None:
         raise CorruptLogError(directory, 0, "there is no log file")
-    return reader_of(directories).poll()
+    return LogReader(directories, decode=decode).poll()

@@ -11,7 +11,7 @@ import os
 import re
 import struct
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -127,10 +127,15 @@ def _op(number: int, body: _JuteReader) -> Op | None:
     return None
 
 
+Decode = Callable[[bytes], Txn]
+"""`decode_txn`, or a cache of it for a log that is read repeatedly."""
+
+
 class TxnLogReader:
     """Reads a directory of log files starting at `since`, even while ZooKeeper writes them."""
 
-    def __init__(self, directory: Path, since: LogPosition | None = None) -> None:
+    def __init__(self, directory: Path, since: LogPosition | None = None, decode: Decode = decode_txn) -> None:
+        self._decode = decode
         self._directory = directory
         self._path = None if since is None else directory / since.file
         self._offset = 0 if since is None else since.offset
@@ -171,7 +176,7 @@ class TxnLogReader:
             at = HEADER_BYTES
         while (end := self._frame_end(path, data, at, start, last)) is not None:
             try:
-                yield decode_txn(data[at + _FRAME.size : end - 1]), start + end
+                yield self._decode(data[at + _FRAME.size : end - 1]), start + end
             except (ValueError, UnicodeDecodeError) as error:
                 raise CorruptLogError(path, start + at, str(error)) from None
             at = end

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from itertools import chain
 
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.checking import ended_by_test
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
     BrokerBecomeFollower,
@@ -38,22 +39,32 @@ def hosted(history: History) -> Mapping[tuple[int, str], Event]:
     end_us = None if history.tree is None else int(history.tree["t_us"])
     processes = {str(event["writer"]): int(event["node"]) for event in history.of(NodeStarted)}
     last = last_processes(history)
-    current = [
-        batch
-        for batch in history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
-        if batch["writer"] in last.values() and (end_us is None or batch["t_us"] <= end_us)
-    ]
-    current.sort(key=lambda batch: int(batch["seq"]))
-
+    batches = batches_by_writer(history)
     roles: dict[tuple[int, str], Event] = {}
-    for event in chain.from_iterable(map(rows, current)):
-        node = processes[event["writer"]]
+    for writer in last.values():
+        current = [batch for batch in batches.get(writer, ()) if end_us is None or batch["t_us"] <= end_us]
+        own = memo_of(history).fold((_take_roles, writer), current, dict[str, Event], _take_roles)
+        for name, role in own.items():
+            roles[processes[writer], name] = role
+    return roles
+
+
+def _take_roles(roles: dict[str, Event], batches: Iterable[Event]) -> None:
+    for event in chain.from_iterable(map(rows, batches)):
         name = f"{event['topic']}-{event['partition']}"
         if event["kind"] != BrokerStopReplica.kind:
-            roles[node, name] = event
+            roles[name] = event
         elif event["delete"] and event["refused"] == ErrorCode.NONE:
-            roles.pop((node, name), None)
-    return roles
+            roles.pop(name, None)
+
+
+def batches_by_writer(history: History) -> dict[str, list[Event]]:
+    """Returns the roles and stops that each process recorded, in its own order."""
+    batches = history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
+    by_writer: dict[str, list[Event]] = {}
+    for batch in sorted(batches, key=lambda batch: int(batch["seq"])):
+        by_writer.setdefault(str(batch["writer"]), []).append(batch)
+    return by_writer
 
 
 def with_failed_log_dirs(history: History) -> dict[int, list[str]]:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.facts.changes import RegistrationChange, StateChange
+from collections.abc import Iterable
+
+from kcontroller_chaos.analysis.facts.changes import Change, RegistrationChange, StateChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import History
 
 OLD_REGISTRATIONS = (1, 2, 3, 4)
@@ -15,18 +18,27 @@ def leader_writes(history: History) -> set[tuple[int, str]]:
 
     A controller of those releases increments the leader epoch whenever it changes a state.
     """
-    old_brokers: set[tuple[str, int]] = set()
-    found: set[tuple[int, str]] = set()
-    for change in facts_of(history).changes:
+    return memo_of(history).fold(_LeaderWrites, facts_of(history).changes, _LeaderWrites, _LeaderWrites.extend).found
+
+
+class _LeaderWrites:
+    def __init__(self) -> None:
+        self.found: set[tuple[int, str]] = set()
+        self._old_brokers: set[tuple[str, int]] = set()
+
+    def extend(self, changes: Iterable[Change]) -> None:
+        for change in changes:
+            self._apply(change)
+
+    def _apply(self, change: Change) -> None:
         write = change.write
         if isinstance(change, RegistrationChange):
             registration = write.json
             if isinstance(registration, dict) and registration.get("version") in OLD_REGISTRATIONS:
-                old_brokers.add((write.session, change.broker))
-        elif old_brokers and isinstance(change, StateChange) and change.state and change.before:
+                self._old_brokers.add((write.session, change.broker))
+        elif self._old_brokers and isinstance(change, StateChange) and change.state and change.before:
             now = change.state
             before = change.before
             is_kept = (now.leader, now.leader_epoch) == (before.leader, before.leader_epoch)
-            if write.type == "set" and is_kept and (write.session, now.leader) in old_brokers:
-                found.add((write.zxid, write.path))
-    return found
+            if write.type == "set" and is_kept and (write.session, now.leader) in self._old_brokers:
+                self.found.add((write.zxid, write.path))

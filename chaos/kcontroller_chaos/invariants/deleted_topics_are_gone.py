@@ -78,6 +78,8 @@ def _leftover_configs(facts: Facts, deleted: Mapping[str, int]) -> dict[str, str
 
 def _abandoned(facts: Facts, deleted: Mapping[str, int]) -> list[str]:
     """Finds the deletions that a later controller had no marker to resume. Kafka also deletes the config separately."""
+    if not deleted:
+        return []
     markers = {change.name: change for change in facts.changes if isinstance(change, MarkerChange)}
     withdrawn = {name for name, marker in markers.items() if marker.deleted and marker.write.own is None}
     return [topic for topic, zxid in deleted.items() if topic in withdrawn and max(facts.epochs, default=0) > zxid]
@@ -86,13 +88,17 @@ def _abandoned(facts: Facts, deleted: Mapping[str, int]) -> list[str]:
 def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]) -> dict[str, str]:
     """Finds hosted replicas. Those that a reassignment had removed are exempt, because no deletion waits for them."""
     existing = {state["topic"] for state in tree["partitions"]}
-    assigned = _last_assignments(history)
+    topics = {
+        (node, partition): role["topic"]
+        for (node, partition), role in hosted(history).items()
+        if role["topic"] in deleted and role["topic"] not in existing
+    }
+    assigned = _last_assignments(history) if topics else {}
     leftovers: dict[str, str] = {}
-    for (node, partition), role in sorted(hosted(history).items(), key=lambda entry: entry[0]):
-        topic = role["topic"]
+    for (node, partition), topic in sorted(topics.items()):
         if partition in assigned and node not in assigned[partition]:
             continue
-        if node in tree["brokers"] and topic in deleted and topic not in existing:
+        if node in tree["brokers"]:
             leftovers.setdefault(topic, f"node {node} still hosts {partition}, but ZooKeeper has no topic {topic}")
     return leftovers
 

@@ -23,6 +23,8 @@ class FailedReplicasTakeNoRole(Invariant):
         for event in history.of(BrokerLogDirOffline):
             for name in event["partitions"]:
                 failed.setdefault((str(event["writer"]), str(name)), int(event["seq"]))
+        if not failed:
+            return Verdict.of(0)
         for event in history.rows(BrokerBecomeLeader, BrokerBecomeFollower):
             writer = str(event["writer"])
             name = f"{event['topic']}-{event['partition']}"

@@ -7,6 +7,7 @@ that a chosen selector declined is waived, until the next failover or the next r
 from __future__ import annotations
 
 from collections.abc import Iterator
+from copy import deepcopy
 from functools import partial
 
 from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
@@ -16,6 +17,7 @@ from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span, Stretches
 from kcontroller_chaos.analysis.judge import Obligation
 from kcontroller_chaos.checking import LIVENESS
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.election import ElectionReason
@@ -35,8 +37,9 @@ class LeadersInTime(DeadlineInvariant):
         checks_unclean = not model.selectors.is_unrecorded(ElectionReason.OFFLINE)
         settings = Settings(history)
         unclean: dict[str, Stretches] = {}
+        gaps = memo_of(history).table(self.name, given=deepcopy(model.brokers))
         for life in timelines(history).lives:
-            for since_us, until_us in _leaderless(model, life):
+            for since_us, until_us in gaps.get(life.tp, life.snapshot(), _leaderless, model, life):
                 until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])
                 if until_us - since_us <= model.bound_us:  # whichever replica may lead
                     yield Obligation((since_us, until_us), model.controller, model.bound_us)

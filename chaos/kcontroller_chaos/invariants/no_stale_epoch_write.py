@@ -22,6 +22,7 @@ from kcontroller_chaos.checking import (
     terms,
     writes,
 )
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._leader_writes import leader_writes
@@ -43,8 +44,8 @@ class NoStaleEpochWrite(Invariant):
             change.write for change in facts_of(history).topics if len(change.partitions) > len(change.before)
         )
         unfenced = leader_writes(history) | {(write.zxid, write.path) for write in extensions}
-        for write in writes(history):
-            if write.own is None or not _is_controller_write(write) or (write.zxid, write.path) in unfenced:
+        for write in memo_of(history).select(self.name, writes(history), _is_controller_write):
+            if write.own is None or (write.zxid, write.path) in unfenced:
                 continue
             checks += 1
             if write.own < write.epoch:

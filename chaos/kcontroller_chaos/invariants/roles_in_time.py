@@ -5,19 +5,24 @@ Detects a LeaderAndIsr request that was lost or ignored, even if a later one rep
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from copy import deepcopy
 
 from kcontroller_chaos.analysis.facts.partitions import Life, timelines
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
-from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.analysis.judge import Obligation, is_prompt
 from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.checking import LIVENESS, node_of
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.memo import memo_of
+from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
 from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica
 from pytest_kcontroller.wire.errors import ErrorCode
+
+_Views = dict[tuple[int | None, str, int], list[Step]]
+"""Maps (node, topic, partition) to the roles that the node took. None is a deleted replica."""
 
 
 class RolesInTime(DeadlineInvariant):
@@ -27,23 +32,31 @@ class RolesInTime(DeadlineInvariant):
     source = "kafka.controller.ControllerBrokerRequestBatch (LeaderAndIsr to every live replica); KAFKA-7235"
 
     def obligations(self, history: History, model: ClusterHealth) -> Iterator[Obligation]:
-        views = _views(history)
+        events = history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
+        views = memo_of(history).fold(self.name, events, _Views, _add_views)
+        met = memo_of(history).table(self.name, given=(model.bound_us, model.processes, deepcopy(model.brokers)))
+        left = leftovers(history)
         able: dict[tuple[int, tuple[Span, ...]], Stretches] = {}
+
+        def catch_ups(life: Life, node: int, taken: Iterable[Step]) -> Iterator[Obligation]:
+            view: list[Step] = [(process.start_us, None) for process in model.processes[node]]
+            view += taken
+            seen = f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
+            eligible = model.eligible_for(node, life.tp)
+            key = (node, eligible.spans)
+            if key not in able:
+                able[key] = model.to_broker(node) & eligible
+            catch_up = Obligation(NEVER, able[key], model.bound_us, seen, {"node": node, **life.witness})
+            return lags(catch_up, _roles(model, life, node), view)
+
         for life in timelines(history).lives:
+            snapshot = life.snapshot()
             for node in life.brokers:
-                if node not in model.nodes or leftovers(history).may_block(node, life.tp, life.phases[0].start_us):
+                if node not in model.nodes or left.may_block(node, life.tp, life.phases[0].start_us):
                     continue
-                view: list[Step] = [(process.start_us, None) for process in model.processes[node]]
-                view += views.get((node, life.tp.topic, life.tp.partition), [])
-                seen = (
-                    f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
-                )
-                eligible = model.eligible_for(node, life.tp)
-                key = (node, eligible.spans)
-                if key not in able:
-                    able[key] = model.to_broker(node) & eligible
-                catch_up = Obligation(NEVER, able[key], model.bound_us, seen, {"node": node, **life.witness})
-                yield from lags(catch_up, _roles(model, life, node), view)
+                replica = (node, *life.tp)
+                taken = tuple(views.get(replica, ()))
+                yield from met.get(replica, (snapshot, taken), catch_ups, life, node, taken, lasts=is_prompt)
 
 
 def _roles(model: ClusterHealth, life: Life, node: int) -> list[Step]:
@@ -64,10 +77,8 @@ def _roles(model: ClusterHealth, life: Life, node: int) -> list[Step]:
     return steps
 
 
-def _views(history: History) -> dict[tuple[int | None, str, int], list[Step]]:
-    """Maps (node, topic, partition) to the roles that the node took. None is a deleted replica."""
-    views: dict[tuple[int | None, str, int], list[Step]] = {}
-    for event in history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
+def _add_views(views: _Views, events: Iterable[Event]) -> None:
+    for event in events:
         node = node_of(event)
         t_us = event["t_us"]
         for topic, columns in event["topics"].items():
@@ -77,4 +88,3 @@ def _views(history: History) -> dict[tuple[int | None, str, int], list[Step]]:
                     view.append((t_us, (columns["leader"][at], columns["leader_epoch"][at])))
                 elif columns["delete"][at] and columns["refused"][at] == ErrorCode.NONE:
                     view.append((t_us, None))
-    return views

@@ -6,7 +6,7 @@ A `PartitionPeriod` is exempt only until the controller has caught up, and has w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -21,6 +21,7 @@ from kcontroller_chaos.analysis.facts.changes import (
 )
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.history import RunTiming
@@ -77,6 +78,10 @@ class Life:
         if since_us is not None:
             yield since_us, self.end_us
 
+    def snapshot(self) -> tuple[object, ...]:
+        """Returns the values of all fields now. The next history of the run may continue this life."""
+        return self.tp, self.end_us, self.new_id_us, *self.phases
+
     @property
     def brokers(self) -> list[int]:
         """Every broker that was ever assigned a replica."""
@@ -108,9 +113,14 @@ def timelines(history: History) -> Timelines:
     """Returns the timelines of a history. Do not modify them, because they are cached."""
     facts = facts_of(history)
     timings = history.of(RunTiming)
-    builder = _Builder(deletes=DELETE_TOPIC.of(timings[-1]["config"] if timings else {}))
-    for change in facts.changes:
-        builder.apply(change, by_node=change.write.session in facts.nodes)
+    deletes = DELETE_TOPIC.of(timings[-1]["config"] if timings else {})
+    builder = memo_of(history).fold(
+        _Builder,
+        facts.changes,
+        lambda: _Builder(deletes=deletes),
+        lambda builder, changes: builder.extend(changes, facts.nodes),
+        given=(deletes, facts.nodes),
+    )
     return builder.result
 
 
@@ -141,6 +151,10 @@ class _Builder:
         self._marked: set[str] = set()
         self._edited: set[str] = set()
         """The topics in which a tool made a change that the controller ignores until the next failover."""
+
+    def extend(self, changes: Iterable[Change], nodes: Mapping[str, int]) -> None:
+        for change in changes:
+            self.apply(change, by_node=change.write.session in nodes)
 
     def apply(self, change: Change, *, by_node: bool) -> None:
         t_us = change.write.t_us

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from heapq import merge
@@ -23,6 +23,7 @@ from kcontroller_chaos.analysis.facts.changes import (
 from kcontroller_chaos.analysis.facts.periods import RequestPeriod, Tenure
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import WRITES, Write, is_request_znode, nodes_of_sessions, writes
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -47,7 +48,7 @@ class Facts:
 
     nodes: Mapping[str, int]
     """The node of each session that has one."""
-    txns: Mapping[int, Event]
+    txns: dict[int, Event] = field(default_factory=dict)
     """The transactions by zxid."""
     changes: list[Change] = field(default_factory=list)
     states: list[StateChange] = field(default_factory=list)
@@ -76,14 +77,14 @@ class Facts:
 @lru_cache(maxsize=1)  # most invariants and figures read the same history
 def facts_of(history: History) -> Facts:
     """Returns the facts of a history. Do not modify them, because they are cached."""
-    replay = _Replay(Facts(nodes_of_sessions(history), {txn["zxid"]: txn for txn in history.txns}))
-    sessions = (txn for txn in history.txns if txn["type"] in ("create-session", "close-session", WIPE))
-    steps: Iterable[Write | Event] = merge(writes(history), sessions, key=_zxid)
-    for step in steps:
-        if not isinstance(step, Write):
-            replay.session(step)
-        elif (change := replay.write(step)) is not None:
-            replay.facts.changes.append(change)
+    nodes = nodes_of_sessions(history)
+    replay = memo_of(history).fold(
+        _Replay,
+        history.txns,
+        lambda: _Replay(Facts(nodes)),
+        lambda replay, txns: replay.extend(txns, writes(history)),
+        given=nodes,
+    )
     return replay.facts
 
 
@@ -94,12 +95,25 @@ def _zxid(step: Write | Event) -> int:
 class _Replay:
     def __init__(self, facts: Facts) -> None:
         self.facts = facts
+        self._write_count = 0
         self._owned: dict[str, tuple[Tenure, Change]] = {}
         """The tenures that have not ended, by path, each with the creation of its znode."""
         self._states: dict[TopicPartition, StateChange] = {}
         self._requests: dict[str, RequestPeriod] = {}
         self._plan: Mapping[TopicPartition, tuple[int, ...]] = {}
         self._configs: dict[str, Mapping[str, str] | None] = {}
+
+    def extend(self, txns: Sequence[Event], all_writes: Sequence[Write]) -> None:
+        """Applies further transactions. `all_writes` has their writes after those of the earlier ones."""
+        self.facts.txns.update((txn["zxid"], txn) for txn in txns)
+        sessions = (txn for txn in txns if txn["type"] in ("create-session", "close-session", WIPE))
+        steps: Iterable[Write | Event] = merge(all_writes[self._write_count :], sessions, key=_zxid)
+        for step in steps:
+            if not isinstance(step, Write):
+                self.session(step)
+            elif (change := self.write(step)) is not None:
+                self.facts.changes.append(change)
+        self._write_count = len(all_writes)
 
     def session(self, txn: Event) -> None:
         session = txn["session"]

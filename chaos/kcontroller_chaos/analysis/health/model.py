@@ -12,7 +12,8 @@ from kcontroller_chaos.analysis.health.impairments import Impairment, Part, faul
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, STEP_US, Traffic
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.memo import memo_of
+from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import RunConfig, RunTiming
 
 
@@ -79,8 +80,14 @@ class Health:
     @cached_property
     def partitions(self) -> int:
         """The number of partitions that were ever created."""
-        ops = (op for txn in self.history.txns for op in txn.get("ops", ()))
-        return sum(op["type"].startswith("create") and op["path"].endswith("/state") for op in ops)
+        return len(memo_of(self.history).fold(_add_created_states, self.history.txns, list[str], _add_created_states))
+
+
+def _add_created_states(paths: list[str], txns: Iterable[Event]) -> None:
+    for txn in txns:
+        for op in txn.get("ops", ()):
+            if op["type"].startswith("create") and op["path"].endswith("/state"):
+                paths.append(op["path"])
 
 
 def undisturbed(faults: Iterable[FaultPeriod]) -> Stretches:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
@@ -35,8 +34,7 @@ class Led(NamedTuple):
     state: LeaderAndIsr
 
 
-@dataclass(frozen=True, slots=True)
-class Due:
+class Due(NamedTuple):
     """Work that was due throughout `span`. It gets the bound plus `wait_us` within one stretch of `needs`."""
 
     what: str
