@@ -15,6 +15,7 @@ from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
+from kcontroller_chaos.history.txn_cache import TxnCache
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import NodeSession
@@ -76,7 +77,8 @@ class ProcessRun(RealRun):
         self._log = TxnLogFollower(start, clock, self.record)
         self._following: list[asyncio.Task[None]] = []
         self._cluster: RealCluster | None = None
-        self._validated: set[int] = set()
+        self._validated: dict[bytes, dict[str, Any]] = {}
+        self._txn_cache = TxnCache()
 
     @classmethod
     def new(cls, settings: ClusterSettings, directory: Path, pool: InfraPool | None = None) -> Self:
@@ -190,7 +192,7 @@ class ProcessRun(RealRun):
     def history(self) -> History:
         self.cluster.host.export_txn_log(self.directory / ZOOKEEPER)
         self.cluster.host.export_logs()
-        import_txn_log(self.directory, self.start)
+        import_txn_log(self.directory, self.start, self._txn_cache)
         return read_history(self.directory / "history", validated=self._validated)
 
     async def stop(self) -> None:

@@ -18,6 +18,7 @@ from kcontroller_chaos.backends.run import ENGINE, Run, failure_event, perform, 
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.evaluation.fault_lengths import SIMULATED
 from kcontroller_chaos.feed import Event, Feed
+from kcontroller_chaos.history.lines import as_line
 from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
@@ -109,6 +110,8 @@ class SimRun(Run):
         self._seq = 0
         self.txn_lines = TxnLines(world.zookeeper.txns)
         self._cluster: SimCluster | None = None
+        self._read_events: list[Event] = []
+        """The events that `history` has converted so far."""
 
     @property
     def cluster(self) -> SimCluster:
@@ -144,8 +147,10 @@ class SimRun(Run):
         return [*self._world.events, *self.txn_lines()]
 
     def history(self) -> History:
+        known = len(self._read_events)
         # The JSON round trip turns tuples into lists, as reading a file does.
-        events = (json.loads(encoded(event)) for event in self.events)
+        self._read_events[known:] = [as_line(json.loads(encoded(event))) for event in self._world.events[known:]]
+        events = [*self._read_events, *self.txn_lines()]
         return build_history(events, operations=OperationsFile(self.directory / FILE_NAME))
 
     async def stop(self) -> None:

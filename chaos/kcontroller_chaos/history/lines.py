@@ -6,11 +6,14 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from kcontroller_chaos.history.upgrade import upgrade_event, with_codes
 from kcontroller_chaos.history.validation import event_problem
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.history.event import TOPICS, BatchLine
+
+E = TypeVar("E", bound=Mapping[str, Any])
 
 _decode = json.JSONDecoder().raw_decode
 _LINE_START = b'{"writer":"'
@@ -29,11 +32,15 @@ class HistoryFile:
 
 
 def read_lines(
-    path: Path, *, legacy: bool = False, validated: set[int] | None = None, known: KnownLines | None = None
+    path: Path,
+    *,
+    legacy: bool = False,
+    validated: dict[bytes, dict[str, Any]] | None = None,
+    known: KnownLines | None = None,
 ) -> HistoryFile:
     """Reads one history file. `legacy` is the result of `upgrade.is_legacy_history`. Raises OSError.
 
-    `validated` collects the hashes of valid lines, so that a repeated read of a growing history validates only new ones.
+    `validated` collects the events of valid lines, so that a repeated read of a growing history parses only new ones.
     The events in `known` are used as they are.
     """
     found = HistoryFile()
@@ -42,19 +49,22 @@ def read_lines(
         if (event := next(known_events, None)) is not None:
             found.events.append(event)
             continue
+        if validated and line in validated:
+            found.events.append(validated[line])
+            continue
         value = _parse(line.removesuffix(b"\n"))
         if not line.endswith(b"\n") and not isinstance(value, dict):
             found.cut = f"{path}:{number}"
             break
         if isinstance(value, dict):
             value = with_codes(upgrade_event(value) if legacy else value)
-        if (validated is None or hash(line) not in validated) and (problem := event_problem(value)):
+        if problem := event_problem(value):
             hint = "restore the file, or correct the line (see the source checkout's docs/4-internals/formats.md)"
             found.invalid.append(UsageError(problem, where=f"{path}:{number}", hint=hint))
         else:
             found.events.append(value)
             if validated is not None:
-                validated.add(hash(line))
+                validated[line] = as_line(value)
     return found
 
 
@@ -65,6 +75,11 @@ def _lines_of(path: Path) -> Iterator[bytes]:
             yield line
             if not line.endswith(b"\n"):
                 return
+
+
+def as_line(event: E) -> E | BatchLine:
+    """Returns the event as a history has it. An event of an earlier history stays the same object."""
+    return BatchLine(event) if TOPICS in event and type(event) is not BatchLine else event
 
 
 def looks_intact(path: str) -> bool:

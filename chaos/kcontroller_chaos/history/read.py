@@ -12,12 +12,13 @@ from typing import Any
 
 from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps, read_commit_delays
 from kcontroller_chaos.history.committed import read_all
-from kcontroller_chaos.history.lines import KnownLines, read_lines
+from kcontroller_chaos.history.lines import KnownLines, as_line, read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
-from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
+from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn
+from kcontroller_chaos.history.txn_cache import TxnCache
 from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
-from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, ZkTree, encoded
-from pytest_kcontroller.model.history.event import TOPICS, BatchLine, HistoryEvent, rows
+from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, ZkTree
+from pytest_kcontroller.model.history.event import HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
 
 Event = Mapping[str, Any]
@@ -118,7 +119,11 @@ class History:
 
 
 def read_history(
-    directory: Path, *, log_error: str | None = None, validated: set[int] | None = None, known: KnownLines | None = None
+    directory: Path,
+    *,
+    log_error: str | None = None,
+    validated: dict[bytes, dict[str, Any]] | None = None,
+    known: KnownLines | None = None,
 ) -> History:
     """Reads `history/*.jsonl` in the current format. A half-written last line is left out and listed in `cut`.
 
@@ -147,21 +152,22 @@ def build_history(
     operations: Iterable[Operation] = (),
 ) -> History:
     """Builds a history from events in any order, as if they had been read from files."""
-    ordered = (BatchLine(event) if TOPICS in event else event for event in sorted(events, key=_ORDER))
+    ordered = map(as_line, sorted(events, key=_ORDER))
     return History(tuple(ordered), cut, log_error, operations, SCHEMA)
 
 
-def import_txn_log(run: Path, start: RunStart) -> int:
+def import_txn_log(run: Path, start: RunStart, cache: TxnCache | None = None) -> int:
     """Converts zookeeper/log.* to history/zookeeper.jsonl and returns the transaction count. Raises CorruptLogError."""
-    txns = read_all(run / "zookeeper")
+    cache = cache or TxnCache()
+    txns = read_all(run / "zookeeper", cache.decode)
     times = WallClockConverter(start, read_clock_steps(run / "history"))
     delays = read_commit_delays(run / "history")
     lines = []
     for seq, txn in enumerate(txns):
         if txn.zxid in delays:
             times.advance_to(delays[txn.zxid])
-        lines.append(txn_event(txn, seq, times.of_txn(txn.zxid, txn.time_ms)))
-    text = "".join(encoded(line) for line in lines)
+        lines.append(cache.line(txn, seq, times.of_txn(txn.zxid, txn.time_ms)))
+    text = "".join(lines)
     (run / "history").mkdir(exist_ok=True)
     (run / "history" / f"{ZOOKEEPER}.jsonl").write_text(text, encoding="utf-8", newline="\n")
     return len(txns)

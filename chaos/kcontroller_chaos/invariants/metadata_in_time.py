@@ -6,13 +6,15 @@ Compares the controller, the live brokers, and each partition's leader, leader e
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import partial
 
 from kcontroller_chaos.analysis.facts.partitions import Life, timelines
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth
-from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.analysis.judge import Obligation
+from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
+from kcontroller_chaos.analysis.judge import Obligation, is_prompt
 from kcontroller_chaos.checking import LIVENESS, node_of
+from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
 from kcontroller_chaos.invariants._timed import DeadlineInvariant
@@ -20,6 +22,8 @@ from pytest_kcontroller.model.history import BrokerMetadata
 
 _STATE = "(leader, leader epoch, ISR, version)"
 _NO_PARTITION = -1
+_Views = dict[tuple[str, int], list[Step]]
+"""Maps (topic, partition) to one node's views. The controller and the brokers have `_NO_PARTITION`."""
 
 
 class MetadataInTime(DeadlineInvariant):
@@ -32,10 +36,12 @@ class MetadataInTime(DeadlineInvariant):
         # The controller may skip a registration that another client wrote.
         own = [node for node in model.nodes if _wrote_own_registrations(model, node)]
         truths = {"controller": [(term.start_us, [term.node]) for term in model.terms], "brokers": _live(model, own)}
-        states = [(life, _states(life)) for life in timelines(history).lives]
+        add_views = partial(_add_views, nodes=own)
+        lives = [(life, life.snapshot()) for life in timelines(history).lives]
         updates = _updates_by_node(history)
         for node in model.nodes:
-            views = _views(updates.get(node, []), own)
+            memo = memo_of(history)
+            views = memo.fold((self.name, node), updates.get(node, []), _Views, add_views, given=own)
             able = model.to_broker(node)
             starts = [(process.start_us, None) for process in model.processes[node]]
             for what, truth in truths.items():
@@ -48,12 +54,17 @@ class MetadataInTime(DeadlineInvariant):
                 catch_up = Obligation(NEVER, able, model.bound_us, seen, witness, stalls=stalls, aspect="cluster")
                 yield from lags(catch_up, truth, starts + views.get((what, _NO_PARTITION), []))
 
-            for life, steps in states:
-                seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
-                catch_up = Obligation(
-                    NEVER, able, model.bound_us, seen, {"node": node, **life.witness}, aspect="partition"
-                )
-                yield from lags(catch_up, steps, starts + views.get(life.tp, []))
+            met = memo.table((self.name, node), given=model.bound_us)
+            for life, snapshot in lives:
+                view = starts + views.get(life.tp, [])
+                inputs = (snapshot, view)
+                yield from met.get(life.tp, inputs, _catch_ups, model, able, node, life, view, lasts=is_prompt)
+
+
+def _catch_ups(model: ClusterHealth, able: Stretches, node: int, life: Life, view: list[Step]) -> Iterator[Obligation]:
+    seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
+    catch_up = Obligation(NEVER, able, model.bound_us, seen, {"node": node, **life.witness}, aspect="partition")
+    return lags(catch_up, _states(life), view)
 
 
 def _wrote_own_registrations(model: ClusterHealth, node: int) -> bool:
@@ -89,9 +100,7 @@ def _updates_by_node(history: History) -> dict[int | None, list[Event]]:
     return updates
 
 
-def _views(updates: list[Event], nodes: list[int]) -> dict[tuple[str, int], list[Step]]:
-    """Maps (topic, partition) to one node's views. The controller and the brokers have `_NO_PARTITION`."""
-    views: dict[tuple[str, int], list[Step]] = {}
+def _add_views(views: _Views, updates: Iterable[Event], nodes: list[int]) -> None:
     for event in updates:
         t_us = event["t_us"]
         brokers = [broker for broker in event["brokers"] if broker in nodes]
@@ -102,4 +111,3 @@ def _views(updates: list[Event], nodes: list[int]) -> dict[tuple[str, int], list
             for number, leader, leader_epoch, isr, version in rows:
                 state = (leader, leader_epoch, isr, version)
                 views.setdefault((topic, number), []).append((t_us, state))
-    return views

@@ -34,7 +34,7 @@ def damage(run, kind, edit):
 
 
 def test_a_repeated_read_still_validates_new_lines(tmp_path):
-    run, validated = Path(shutil.copytree(CURRENT, tmp_path / "run")), set()
+    run, validated = Path(shutil.copytree(CURRENT, tmp_path / "run")), {}
     first = read_history(run / "history", validated=validated)
     assert read_history(run / "history", validated=validated).events == first.events
     damage(run, "controller.failover", lambda event: event.pop("zxid"))
