@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import importlib.util
+import math
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.errors import MissingExtraError, NotOnThisBackend, UsageError
+from pytest_kcontroller.runtime.garbage import long_lived
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import Executor
@@ -41,6 +43,16 @@ def check(args: argparse.Namespace, backend: str) -> None:
         raise MissingExtraError(f"--executor {SPARK}", "reports")
 
 
+def preload(backend: str | None) -> None:
+    """Imports what the runs need. Users' plugins load later, so that their files are still flushed at exit."""
+    with long_lived():
+        from kcontroller_chaos import catalogue, search  # noqa: F401
+
+        catalogue.load_catalogue(installed=False)
+        if backend == backends.simulated().name:
+            backends.simulated().load()
+
+
 def flags(args: argparse.Namespace) -> list[str]:
     """Returns the options that select the same executor again. `--conf` is omitted, because it may hold secrets."""
     if args.executor != SPARK:
@@ -50,26 +62,38 @@ def flags(args: argparse.Namespace) -> list[str]:
 
 @contextmanager
 def chosen(
-    args: argparse.Namespace, screen: Screen, *, local_jobs: int = 1, in_process: bool = False, pack: bool = True
+    args: argparse.Namespace,
+    screen: Screen,
+    *,
+    local_jobs: int | None = None,
+    max_runs: int | None = None,
+    in_process: bool = False,
+    pack: bool = True,
 ) -> Iterator[Executor]:
     """Yields the executor that the options select.
 
-    `local_jobs` is the default of `--jobs` without Spark. With `in_process`, a single job needs no worker process.
+    `local_jobs` is the default of `--jobs` without Spark. If it is None, the jobs grow to all cores, as far as
+    `max_runs` and `--max-seconds` leave work for them. With `in_process`, a single job needs no worker process.
     `pack` is that of `SparkExecutor`.
     """
     from kcontroller_chaos.search import InProcessExecutor, LocalExecutor
+    from pytest_kcontroller.cli.campaigns.spreading import SpreadingExecutor
 
     if args.executor != SPARK:
-        with LocalExecutor(args.jobs or local_jobs) as workers:
-            yield InProcessExecutor() if in_process and workers.jobs == 1 else workers
+        jobs = args.jobs or local_jobs
+        with LocalExecutor(jobs or 1) as workers:
+            executor: Executor = InProcessExecutor() if in_process and workers.jobs == 1 else workers
+            if jobs is None:
+                executor = SpreadingExecutor(executor, workers, max_runs or math.inf, args.max_seconds or math.inf)
+            yield executor
         return
     from kcontroller_reports.spark.executor import SparkExecutor
     from kcontroller_reports.spark.session import spark_session
 
     with spark_session("kcontroller seeds", **arguments.spark_options(args), tell=screen.print) as spark:
-        executor = SparkExecutor(spark, jobs=args.jobs, pack=pack)
+        on_spark = SparkExecutor(spark, jobs=args.jobs, pack=pack)
         try:
-            yield executor
+            yield on_spark
         finally:
-            for path in executor.shard_summaries:
+            for path in on_spark.shard_summaries:
                 screen.print(f"runs that held: {path}")

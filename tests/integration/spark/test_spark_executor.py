@@ -144,7 +144,8 @@ def test_report_counts_each_seed_of_a_hunt_once(command: Any) -> None:
     assert hunt["coverage"]["combinations"] and "BrokerChange" not in hunt["coverage"]["never_reached"]["events"]
     assert main(["report", "runs", "-o", "report"]) == 0
     runs = json.loads(Path("report/summary.json").read_text())["results"]
-    assert len({run["seed"] for run in runs}) == len(runs) == hunt["counted"]["held"] + 1
+    assert len({run["seed"] for run in runs}) == len(runs)
+    assert sum(run["seed"] < hunt["next_seed"] for run in runs) == hunt["counted"]["held"] + 1
     assert [run["seed"] for run in runs if run["verdict"] != "held"] == [hunt["runs"][0]["seed"]]
     assert len({run["setup"] for run in runs}) == 1
 

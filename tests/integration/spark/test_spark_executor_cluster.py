@@ -74,7 +74,8 @@ def test_hunt_finds_a_mutant_although_a_worker_is_killed_during_a_task(tmp_path:
     for path in (tmp_path / "runs").rglob("run.json"):
         results.append((json.loads(path.read_text())["seed"], json.loads(path.with_name("verdicts.json").read_text())))
     seeds = [seed for seed, _ in results]
-    assert len(seeds) == len(set(seeds)) == document["schedules"]
+    assert len(seeds) == len(set(seeds))
+    assert sum(seed < document["next_seed"] for seed in seeds) == document["schedules"]
     assert {FIRST_SEED, FIRST_SEED + 1} <= set(seeds)  # the killed task had one of them
     spec = RunSpec.from_file(campaign, backend="sim", mutant=MUTANT, keep=False)
     assert dict(results) == {

@@ -1,0 +1,74 @@
+"""The default of `--jobs` for `hunt` and `campaign run`: one job at first, then as many as the remaining runs repay."""
+
+from __future__ import annotations
+
+import math
+import os
+from collections.abc import Generator, Iterable
+from contextlib import closing, suppress
+from dataclasses import dataclass
+
+import psutil
+
+from kcontroller_chaos.search import Executor, LocalExecutor, RunSpec, RunSummary
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.runtime.platforms import usable_cpus
+
+SAMPLE_S = 0.5
+"""How long runs must have taken before they predict the others. The first one includes imports."""
+WORK_PER_JOB_S = 2.0
+"""The least work for which a worker is started. Its start takes about a second."""
+MEMORY_MARGIN = 2
+"""A later run may need this many times the memory of the first ones."""
+
+
+@dataclass(frozen=True, slots=True)
+class SpreadingExecutor:
+    """Runs specs on `first`, which has one job, and moves to `workers` once more jobs would finish sooner."""
+
+    first: Executor
+    workers: LocalExecutor
+    max_runs: float = math.inf
+    max_seconds: float = math.inf
+
+    def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
+        """See `Executor.run`."""
+        pending = iter(specs)
+        elapsed_s = stopwatch()
+        spent_s = 0.0
+        with closing(self.first.run(pending, timeout_s=timeout_s)) as runs:
+            for finished, run in enumerate(runs, start=1):
+                yield run
+                spent_s += run.seconds
+                if (jobs := self._jobs_after(finished, spent_s)) > 1:
+                    break
+            else:
+                return
+
+        self.workers.jobs = jobs
+        yield from self.workers.run(pending, timeout_s=None if timeout_s is None else timeout_s - elapsed_s())
+
+    def _jobs_after(self, finished: int, spent_s: float) -> int:
+        if spent_s < SAMPLE_S:
+            return 1
+        runs_left = self.max_runs - finished
+        work_s = min(runs_left * spent_s / finished, self.max_seconds - spent_s)
+        jobs = min(_own_cores(), runs_left, work_s / WORK_PER_JOB_S)
+        return int(min(jobs, _jobs_that_fit_in_memory())) if jobs >= 2 else 1
+
+
+def _own_cores() -> int:
+    """A test that runs the command shares the cores with the other workers of pytest-xdist."""
+    sharers = int_or_none(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "")) or 1
+    return usable_cpus() // sharers
+
+
+def _jobs_that_fit_in_memory() -> int:
+    """The runs so far were in this process or in its worker, so the larger of those is the size of a job."""
+    own = psutil.Process()
+    job_bytes = own.memory_info().rss
+    for child in own.children(recursive=True):
+        with suppress(psutil.Error):  # it has just exited
+            job_bytes = max(job_bytes, child.memory_info().rss)
+    return int(psutil.virtual_memory().available // (MEMORY_MARGIN * job_bytes))
