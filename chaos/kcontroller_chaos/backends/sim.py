@@ -48,7 +48,7 @@ from pytest_kcontroller.runtime.plugin_guard import (
     wait_slices,
 )
 from pytest_kcontroller.runtime.real import RunStart
-from pytest_kcontroller.runtime.scheduler import InterruptedRunError, Scheduler, SimLoop
+from pytest_kcontroller.runtime.scheduler import InterruptedRunError, Scheduler, SimHandle, SimLoop
 from pytest_kcontroller.runtime.simulated import WALL_START_MS
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.seams import Mutant, installed
@@ -146,6 +146,10 @@ class SimRun(Run):
         """All events, followed by ZooKeeper's transactions."""
         return [*self._world.events, *self.txn_lines()]
 
+    @property
+    def event_count(self) -> int:
+        return len(self._world.events)
+
     def history(self) -> History:
         known = len(self._read_events)
         # The JSON round trip turns tuples into lists, as reading a file does.
@@ -176,6 +180,7 @@ class Simulation:
     """A simulated run with its own scheduler, network and ZooKeeper. `execute` runs it, in any thread.
 
     `history` is available afterwards, even after an error. Error messages refer the user to `directory`.
+    `until` is asked every few callbacks. Once it is true, the run stops as if it were killed.
     """
 
     def __init__(
@@ -187,8 +192,11 @@ class Simulation:
         mutant: Mutant | None,
         compat_mutants: Sequence[Mutant] = (),
         plugins: Plugins | None = None,
+        until: Callable[[Simulation], bool] | None = None,
     ) -> None:
         self.scheduler = Scheduler()
+        self._until = until
+        self._ended_early = False
         self._settings = settings
         self._directory = directory
         self._work = work
@@ -217,15 +225,42 @@ class Simulation:
             self._audit.on_connection = guard.detector.connected
             try:
                 with guard.watching():
+                    if self._until is not None:
+                        self._end_when(self._until)
                     scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))
             except (InterruptedRunError, CallAborted):
-                if guard.failure is None:
+                if guard.failure is not None:
+                    self._run.record(failure_event(guard.failure))
+                    raise guard.failure from None
+                if not self._ended_early:
                     raise
-                self._run.record(failure_event(guard.failure))
-                raise guard.failure from None
             finally:
                 self._audit.finish()
             return RunStats(scheduler.now_us, scheduler.ran)
+
+    def _end_when(self, is_reached: Callable[[Simulation], bool]) -> None:
+        """Joins the scheduler's sampler, because a timer would change the count of callbacks."""
+        sampler = self.scheduler.sampler
+        assert sampler is not None
+
+        def sample(handle: SimHandle) -> None:
+            sampler(handle)
+            if is_reached(self):
+                self._ended_early = True
+                self.scheduler.interrupt()
+
+        self.scheduler.sampler = sample
+
+    @property
+    def event_count(self) -> int:
+        """The number of events so far, without ZooKeeper's transactions."""
+        return 0 if self._run is None else self._run.event_count
+
+    def history_so_far(self) -> list[Event]:
+        """Returns the history of the running simulation, with the auditors' findings. It records nothing."""
+        assert self._run is not None and self._audit is not None
+        audited = [line_of(result, ENGINE, self.event_count, self.scheduler.now_us) for result in self._audit.results()]
+        return [*self._run.events, *audited]
 
     def history(self, timeout: EnvironmentFailure | None = None) -> list[Event]:
         """Returns the history of the simulation. `timeout` is the error to record if the run was aborted."""
