@@ -6,7 +6,7 @@ import math
 import os
 from collections.abc import Generator, Iterable
 from contextlib import closing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import psutil
 
@@ -15,12 +15,20 @@ from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.platforms import usable_cpus
 
-SAMPLE_S = 0.5
-"""How long runs must have taken before they predict the others. The first one includes imports."""
-WORK_PER_JOB_S = 2.0
-"""The least work for which a worker is started. Its start takes about a second."""
+MIN_START_S = 1.0
+MAX_START_S = 4.0
+WARM_UP = 0.5
+"""The imports of the first run, as a share of a worker's start."""
+WORK_PER_JOB = 1.5
+"""The least work for which a worker is started, as a multiple of its start."""
 MEMORY_MARGIN = 2
 """A later run may need this many times the memory of the first ones."""
+
+
+def _worker_start_s() -> float:
+    """Estimates how long a worker takes to start. This process has just imported the same modules and plugins."""
+    times = psutil.Process().cpu_times()
+    return min(max(MIN_START_S, float(times.user + times.system)), MAX_START_S)
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +39,7 @@ class SpreadingExecutor:
     workers: LocalExecutor
     max_runs: float = math.inf
     max_seconds: float = math.inf
+    start_s: float = field(default_factory=_worker_start_s)
 
     def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
         """See `Executor.run`."""
@@ -50,11 +59,12 @@ class SpreadingExecutor:
         yield from self.workers.run(pending, timeout_s=None if timeout_s is None else timeout_s - elapsed_s())
 
     def _jobs_after(self, finished: int, spent_s: float) -> int:
-        if spent_s < SAMPLE_S:
+        if spent_s < self.start_s:  # too short to predict the other runs
             return 1
         runs_left = self.max_runs - finished
-        work_s = min(runs_left * spent_s / finished, self.max_seconds - spent_s)
-        jobs = min(_own_cores(), runs_left, work_s / WORK_PER_JOB_S)
+        run_s = (spent_s - WARM_UP * self.start_s) / finished
+        work_s = min(runs_left * run_s, self.max_seconds - spent_s)
+        jobs = min(_own_cores(), runs_left, work_s / (WORK_PER_JOB * self.start_s))
         return int(min(jobs, _jobs_that_fit_in_memory())) if jobs >= 2 else 1
 
 

@@ -66,7 +66,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
 def jobs_for(runs: int, seconds: float, max_seconds: float = 3600) -> int:
     first = Timed(seconds)
     workers: Any = Timed(seconds)
-    list(spreading.SpreadingExecutor(first, workers, runs, max_seconds).run(specs(runs)))
+    list(spreading.SpreadingExecutor(first, workers, runs, max_seconds, start_s=1).run(specs(runs)))
     assert first.seeds + workers.seeds == list(range(1, runs + 1))
     return int(workers.jobs) if workers.seeds else 0
 
@@ -74,7 +74,7 @@ def jobs_for(runs: int, seconds: float, max_seconds: float = 3600) -> int:
 @pytest.mark.usefixtures("machine")
 @pytest.mark.parametrize(
     ("runs", "seconds", "max_seconds", "jobs"),
-    [(100, 1, 3600, 8), (4, 60, 3600, 3), (2, 60, 3600, 0), (20, 0.1, 3600, 0), (100, 1, 3, 0), (100, 1, 7, 3)],
+    [(100, 1, 3600, 8), (4, 60, 3600, 3), (2, 60, 3600, 0), (20, 0.1, 3600, 0), (100, 1, 3, 0), (100, 1, 7, 4)],
 )
 def test_workers_start_only_for_enough_work(runs: int, seconds: float, max_seconds: float, jobs: int) -> None:
     assert jobs_for(runs, seconds, max_seconds) == jobs
