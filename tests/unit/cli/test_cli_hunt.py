@@ -24,7 +24,7 @@ def test_more_seeds_stay_on_spark_without_its_settings(
     pytest.importorskip("pyspark")
 
     @contextmanager
-    def without_spark(*_: object) -> Iterator[InProcessExecutor]:
+    def without_spark(*_: object, **__: object) -> Iterator[InProcessExecutor]:
         yield InProcessExecutor()
 
     monkeypatch.setattr(executors, "chosen", without_spark)
