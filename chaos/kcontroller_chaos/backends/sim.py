@@ -18,7 +18,7 @@ from kcontroller_chaos.backends.run import ENGINE, Run, failure_event, perform, 
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.evaluation.fault_lengths import SIMULATED
 from kcontroller_chaos.feed import Event, Feed
-from kcontroller_chaos.history.lines import as_line
+from kcontroller_chaos.history.lines import KnownLines, as_line
 from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
@@ -34,6 +34,7 @@ from pytest_kcontroller.model.history import (
     HistoryEvent,
     LeaderAnswered,
     MutantCounts,
+    NodeMetadata,
     encoded,
     line_of,
 )
@@ -62,7 +63,7 @@ START = RunStart(WALL_START_MS * 1_000_000, 0)
 
 _ONLY_JSON_TYPES = frozenset(
     event_class.kind
-    for event_class in (ZkTxn, BrokerMetadata, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered)
+    for event_class in (ZkTxn, BrokerMetadata, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered, NodeMetadata)
 )
 """The kinds that JSON would not change. They make up most of a history."""
 
@@ -325,13 +326,27 @@ def as_stored(events: Sequence[Event]) -> list[Event]:
 
 def write_history(directory: Path, events: Sequence[Event]) -> None:
     """Writes the events to `directory`/<writer>.jsonl, as the processes of a real run do."""
-    files: dict[str, list[str]] = {}
+    for writer, written in _by_writer(events).items():
+        path = directory / f"{writer}.jsonl"
+        with writing(path), path.open("w", encoding="utf-8", newline="\n") as file:
+            file.writelines(map(encoded, written))
+
+
+def _store(directory: Path, events: Sequence[Event]) -> KnownLines:
+    """Writes the history, and returns the events that reading it would only copy."""
+    write_history(directory, events)
+    return {
+        writer: [event if event["kind"] in _ONLY_JSON_TYPES else None for event in written]
+        for writer, written in _by_writer(events).items()
+    }
+
+
+def _by_writer(events: Sequence[Event]) -> dict[str, list[Event]]:
+    files: dict[str, list[Event]] = {}
     for event in events:
-        files.setdefault(str(event["writer"]), []).append(encoded(event))
+        files.setdefault(str(event["writer"]), []).append(event)
     files.setdefault(ZOOKEEPER, [])
-    for writer, lines in files.items():
-        with writing(path := directory / f"{writer}.jsonl"):
-            path.write_text("".join(lines), encoding="utf-8", newline="\n")
+    return files
 
 
 # --- BackendModule
@@ -357,7 +372,7 @@ async def execute(
     directory: RunDirectory,
     work: Callable[[Run], Coroutine[Any, Any, None]],
     limit_s: float,
-) -> None:
+) -> KnownLines:
     """Simulates a run in a thread, since the simulator has its own event loops. Writes the history even if cancelled."""
     simulation = Simulation(
         settings, directory.path, work, mutant=mutant_of(settings), compat_mutants=compat_mutants_of(settings)
@@ -366,9 +381,11 @@ async def execute(
     try:
         timeout = await _run_threaded(simulation, limit_s)
     finally:
-        await run_in_thread(lambda: write_history(directory.history, simulation.history(timeout)))
+        events = simulation.history(timeout)  # here, because a thread that is still ending would keep the simulation
+        known = await run_in_thread(lambda: _store(directory.history, events))
     if timeout is not None:
         raise timeout
+    return known
 
 
 async def _run_threaded(simulation: Simulation, limit_s: float) -> EnvironmentFailure | None:
