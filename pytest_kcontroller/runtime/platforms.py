@@ -16,6 +16,7 @@ from pathlib import Path
 from types import FrameType
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.runtime.quotas import cpu_quota
 
 WINDOWS = sys.platform == "win32"
 LINUX = sys.platform.startswith("linux")
@@ -61,8 +62,9 @@ def raise_macos_descriptor_limit() -> None:
 
 
 def usable_cpus() -> int:
-    """Returns the number of CPUs that this process may use, or of all CPUs if the system has no affinity masks."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    """Returns the number of CPUs that this process may use, by its affinity mask and its container's quota."""
+    cpus = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return int(min(cpus, cpu_quota()))
 
 
 def relative_path(path: str | Path, start: str | Path) -> str:

@@ -14,6 +14,7 @@ from kcontroller_chaos.search import Executor, LocalExecutor, RunSpec, RunSummar
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.platforms import usable_cpus
+from pytest_kcontroller.runtime.quotas import memory_quota
 
 MIN_START_S = 1.0
 MAX_START_S = 4.0
@@ -81,4 +82,5 @@ def _jobs_that_fit_in_memory() -> int:
     for child in own.children(recursive=True):
         with suppress(psutil.Error):  # it has just exited
             job_bytes = max(job_bytes, child.memory_info().rss)
-    return int(psutil.virtual_memory().available // (MEMORY_MARGIN * job_bytes))
+    free_bytes = min(psutil.virtual_memory().available, memory_quota() - own.memory_info().rss)
+    return int(free_bytes // (MEMORY_MARGIN * job_bytes))

@@ -59,6 +59,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     memory = SimpleNamespace(available=2**50)
     monkeypatch.delenv("PYTEST_XDIST_WORKER_COUNT", raising=False)
     monkeypatch.setattr(spreading, "usable_cpus", lambda: 8)
+    monkeypatch.setattr(spreading, "memory_quota", lambda: 2**50)
     monkeypatch.setattr(psutil, "virtual_memory", lambda: memory)
     return memory
 
@@ -82,6 +83,12 @@ def test_workers_start_only_for_enough_work(runs: int, seconds: float, max_secon
 
 def test_no_worker_starts_without_free_memory(machine: SimpleNamespace) -> None:
     machine.available = 2**20
+    assert jobs_for(10, 60) == 0
+
+
+@pytest.mark.usefixtures("machine")
+def test_no_worker_starts_beyond_the_memory_of_a_container(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(spreading, "memory_quota", lambda: 2 * psutil.Process().memory_info().rss)
     assert jobs_for(10, 60) == 0
 
 
