@@ -26,6 +26,11 @@ def is_stopped_in_debugger() -> bool:
     return False
 
 
+def has_debugger() -> bool:
+    """Whether pdb has been used in this process, or an IDE's debugger is attached to it."""
+    return "pdb" in sys.modules or "pydevd" in sys.modules
+
+
 @contextmanager
 def ignoring_breakpoints() -> Iterator[None]:
     """Makes `breakpoint()` do nothing, in all threads."""

@@ -280,5 +280,9 @@ class _Worker:
             self._requests.flush()
 
     def _printed(self) -> str:
-        self._output.seek(max(0, os.fstat(self._output.fileno()).st_size - OUTPUT_BYTES))
-        return self._output.read(OUTPUT_BYTES).decode(errors="replace").replace(os.linesep, "\n")
+        omitted = max(0, os.fstat(self._output.fileno()).st_size - OUTPUT_BYTES)
+        self._output.seek(omitted)
+        text = self._output.read(OUTPUT_BYTES).decode(errors="replace").replace(os.linesep, "\n")
+        if omitted:
+            return f"[{omitted:,} bytes omitted; `kcontroller campaign run --jobs 1` prints everything]\n{text}"
+        return text

@@ -45,6 +45,7 @@ def main() -> int:
         bypass_capture(progress)
         os.close(progress)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # even if the parent was started with SIGINT ignored
+    sys.breakpointhook = _skip_breakpoint
     requests = SimpleQueue[bytes]()
     threading.Thread(target=_read_requests, args=(stdin, requests), daemon=True).start()
     gc.freeze()
@@ -65,6 +66,11 @@ def main() -> int:
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
     return ExitCode.OK
+
+
+def _skip_breakpoint(*args: object, **kwargs: object) -> None:
+    """Without a terminal, pdb would raise an exception, which would count as the plugin's failure."""
+    print("breakpoint() is skipped in a worker process; to stop there, use `kcontroller campaign run --jobs 1`")
 
 
 def _read_requests(stdin: BinaryIO, requests: SimpleQueue[bytes]) -> None:

@@ -13,6 +13,7 @@ import psutil
 from kcontroller_chaos.search import Executor, LocalExecutor, RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.runtime.debugger import has_debugger
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.quotas import memory_quota
 
@@ -61,6 +62,8 @@ class SpreadingExecutor:
 
     def _jobs_after(self, finished: int, spent_s: float) -> int:
         if spent_s < self.start_s:  # too short to predict the other runs
+            return 1
+        if has_debugger():  # it cannot follow a run into a worker
             return 1
         runs_left = self.max_runs - finished
         run_s = (spent_s - WARM_UP * self.start_s) / finished

@@ -44,6 +44,9 @@ class Probe(Fault):
             os._exit(7)
         if os.environ.get("PROBE") == "hang":
             threading.Event().wait()
+        if os.environ.get("PROBE") == "debug":
+            print("x" * 100_000)
+            breakpoint()
 
     async def observe(self, on):
         return {}
@@ -149,6 +152,16 @@ def test_worker_is_reused_until_the_environment_changes(monkeypatch: pytest.Monk
         third = search.run(PROBE, executor=executor)[0].output.split()
     assert (first[1], second[1], third[1]) == ("a", "None", "b")
     assert str(os.getpid()) != first[0] == second[0] != third[0]
+
+
+@pytest.mark.slow
+def test_worker_skips_a_breakpoint_and_marks_omitted_output() -> None:
+    with LocalExecutor() as executor:
+        (run,) = executor.run([replace(PROBE, env={"PROBE": "debug"})])
+    first, _, last = run.output.splitlines()
+    assert "bytes omitted" in first
+    assert "breakpoint() is skipped" in last
+    assert run.verdict == Outcome.HELD
 
 
 @pytest.mark.slow

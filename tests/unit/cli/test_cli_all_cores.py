@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Generator, Iterable
 from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
@@ -60,6 +61,8 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
     monkeypatch.delenv("PYTEST_XDIST_WORKER_COUNT", raising=False)
     monkeypatch.setattr(spreading, "usable_cpus", lambda: 8)
     monkeypatch.setattr(spreading, "memory_quota", lambda: 2**50)
+    for debugger in ("pdb", "pydevd"):
+        monkeypatch.delitem(sys.modules, debugger, raising=False)
     monkeypatch.setattr(psutil, "virtual_memory", lambda: memory)
     return memory
 
@@ -89,6 +92,12 @@ def test_no_worker_starts_without_free_memory(machine: SimpleNamespace) -> None:
 @pytest.mark.usefixtures("machine")
 def test_no_worker_starts_beyond_the_memory_of_a_container(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(spreading, "memory_quota", lambda: 2 * psutil.Process().memory_info().rss)
+    assert jobs_for(10, 60) == 0
+
+
+@pytest.mark.usefixtures("machine")
+def test_the_runs_stay_in_a_process_that_is_being_debugged(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "pdb", SimpleNamespace())
     assert jobs_for(10, 60) == 0
 
 
