@@ -84,12 +84,12 @@ def _set_aside(name: str, value: Any, secrets: dict[str, str]) -> Any:
 
 
 def _env_tables(document: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yields the `env` of `[system]` and of each workload, also under `[vary]`. The document may be invalid."""
+    """Yields the `env` of `[system]`, the workloads and the invariants, also under `[vary]`. The document may be invalid."""
     parts = [document]
     for group in _tables_in(document.get(VARY)):
         parts += _tables_in(group)
     for part in parts:
-        for table in (part.get("system"), *_tables_in(part.get("workload"))):
+        for table in (part.get("system"), *_tables_in(part.get("workload")), *_tables_in(part.get("invariants"))):
             if isinstance(table, dict) and isinstance(table.get("env"), dict):
                 yield table["env"]
 

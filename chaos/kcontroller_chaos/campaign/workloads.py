@@ -1,4 +1,4 @@
-"""Checks the client workloads of a campaign file against its topics, admin actions and program."""
+"""Checks the client workloads and health checks of a campaign file against its topics, admin actions and program."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.key import InvalidKeyError
 from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS
 from kcontroller_chaos.catalogue.workloads import WorkloadKind
+from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads import Workload
-from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.workloads.command.workload import WITHOUT_COPIES, Command
+from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing, health_checks_in
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.workload_target import is_workload_target, targets_of_copy
@@ -53,6 +55,23 @@ def check_commands(rows: Sequence[Row], program: Program | None) -> None:
     for index, row in enumerate(rows):
         if isinstance(workload := row.get("clients"), Command) and (problem := workload.check_with(program)):
             raise InvalidEntryError("workload", index, *problem)
+
+
+def check_health_commands(rows: Sequence[Row], program: Program | None) -> None:
+    """Does the same for the health checks among the `[[invariants]]`."""
+    for index, row in enumerate(rows):
+        for check in health_checks_in(row["invariants"]):
+            if problem := health_check_problem(check, program):
+                raise InvalidEntryError("invariants", index, *problem)
+
+
+def health_check_problem(check: HealthyAfterHealing, program: Program | None) -> KeyProblem | None:
+    return as_command(check).check_with(program, WITHOUT_COPIES)
+
+
+def as_command(check: HealthyAfterHealing) -> Command:
+    """Returns a workload with the check's keys, which validates and launches them."""
+    return Command(command=check.command, env=check.env, directory=check.directory)
 
 
 def check_workload_targets(campaign: Campaign) -> None:

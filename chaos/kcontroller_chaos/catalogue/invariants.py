@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from kcontroller_chaos.catalogue.key import ACTION_TYPES, InvalidKeyError, Key, check_values, parameters
+from kcontroller_chaos.catalogue.key import WORKLOAD_TYPES, InvalidKeyError, Key, check_values, parameters
 from kcontroller_chaos.znode_invariants import KINDS, ZnodeInvariant
 from pytest_kcontroller.model.suggestions import nearest
 
@@ -13,7 +13,7 @@ KIND = "kind"
 
 
 def keys_of(kind: str) -> tuple[Key, ...]:
-    return parameters(KINDS[kind][0], ACTION_TYPES)
+    return parameters(KINDS[kind][0], WORKLOAD_TYPES)
 
 
 def invariants_of(kind: str, arguments: Mapping[str, Any]) -> tuple[ZnodeInvariant, ...]:

@@ -6,6 +6,7 @@ The run:
     named              the plugins, invariants and limits that the user named
     engine             running the schedule, and recording the history
     initial_topics     creating the campaign's topics
+    health_checks      running the commands of `healthy_after_healing`
     rest               waiting for periodic work at the end, and recording whether the cluster recovered
     final_wait         waiting for the invariants that more time can decide
     provenance         the commit and CI job that run.json records

@@ -7,6 +7,7 @@ matches everything below. The functions raise UsageError for an invalid path or 
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Mapping
 from typing import Any
@@ -16,6 +17,7 @@ from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
 from kcontroller_chaos.znode_invariants.failover import FailoverWithin
 from kcontroller_chaos.znode_invariants.fencing import OnlyOwnerWrites
+from kcontroller_chaos.znode_invariants.health_check import WITHIN_S, HealthyAfterHealing
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
 from kcontroller_chaos.znode_invariants.ownership import OneOwner
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ValueNeverDecreases
@@ -29,6 +31,7 @@ __all__ = [
     "ephemeral_back_within",
     "exists_after_healing",
     "failover_within",
+    "healthy_after_healing",
     "no_lost_writes",
     "one_owner",
     "one_writer",
@@ -49,6 +52,7 @@ KINDS: Mapping[str, tuple[type[ZnodeInvariant], ...]] = {
     "one_writer": (OneWriter,),
     "failover_within": (FailoverWithin,),
     "steps_down_within": (StepsDownWithin,),
+    "healthy_after_healing": (HealthyAfterHealing,),
 }
 """Maps a campaign's `kind` to its invariant classes, which all take the same parameters."""
 
@@ -65,6 +69,7 @@ EXAMPLES: Mapping[str, str] = {
         "one_writer": "",
         "failover_within": 'path = "/my/leader"\nwithin_s = 15',
         "steps_down_within": 'path = "/my/leader"\nwithin_s = 10',
+        "healthy_after_healing": 'command = "{python} health.py {bootstrap}"\nwithin_s = 30',
     }.items()
 }
 """Maps each `kind` to an example entry for a campaign file."""
@@ -152,6 +157,22 @@ def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, .
     The rules are in docs/2-other-uses/service-invariants.md.
     """
     return _create("steps_down_within", path=path, within_s=_seconds(within))
+
+
+def healthy_after_healing(
+    command: str,
+    within: str | float = WITHIN_S,
+    *,
+    env: Mapping[str, str] | None = None,
+    directory: str | os.PathLike[str] = "",
+    id: str = "",
+) -> tuple[ZnodeInvariant, ...]:
+    """The command exits with status 0 in time. In a test, each `check()` runs it, and nothing runs it before the faults.
+
+    The rules are in docs/3-reference/campaigns.md.
+    """
+    keys = {"command": command, "env": dict(env or {}), "directory": os.fspath(directory), "id": id}
+    return _create("healthy_after_healing", within_s=_seconds(within), **keys)
 
 
 def _create(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:

@@ -343,6 +343,24 @@ class WorkloadStopping(EngineEvent):
     exited_copies: Annotated[list[int], About("the copies that had already exited")]
 
 
+@event
+class HealthChecked(EngineEvent):
+    """The command of `healthy_after_healing` has passed, or its time has run out."""
+
+    kind = "health.checked"
+    invariant: Annotated[str, About("the invariant's name")]
+    after_healing: Annotated[bool, About("false for the check before the first fault")]
+    since_us: Annotated[int, About("when the first attempt began", unit="microseconds")]
+    status: Annotated[int | None, About("the exit status, or null if the command was still running")]
+    problem: Annotated[str, About("why the check failed, with the end of the command's output, or empty")]
+    log: Annotated[str, About("the file in the run directory that has the output of all attempts")]
+
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
+        result = "passes" if self.status == 0 else "fails"
+        moment = "after healing" if self.after_healing else "before the first fault"
+        return f"the check of {format_value(self.invariant)} {result} {moment}"
+
+
 # --- admin and test actions
 
 

@@ -345,7 +345,7 @@ KEYS = {
 }
 INVARIANTS = (
     "one_owner only_owner_writes owned_after_healing failover_within steps_down_within value_never_decreases "
-    "exists_after_healing ephemeral_back_within no_lost_writes one_writer"
+    "exists_after_healing ephemeral_back_within no_lost_writes one_writer healthy_after_healing"
 )
 
 

@@ -22,6 +22,7 @@ from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, St
 from kcontroller_chaos.workloads.process import Process
 from kcontroller_chaos.workloads.workload import KEY, STOP_S, Workload
 from pytest_kcontroller.cluster.capabilities import BROKERS, CLIENTS
+from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program
 from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
 from pytest_kcontroller.cluster.program.definition import READY_S
@@ -37,6 +38,8 @@ if TYPE_CHECKING:
     from pytest_kcontroller.cluster.real.cluster import RealCluster
 
 PLACEHOLDERS = ("nodes", "nodes:NAME", "bootstrap", "zk", "python", "process", "dir", "seed")
+WITHOUT_COPIES = tuple(name for name in PLACEHOLDERS if name != "process")
+"""The placeholders of a command that has no copies."""
 DRAIN_S = 30.0
 """Timeout for reading the rest of a stopped client's output, before KC_TIMEOUT_SCALE."""
 RETRY_US = 500_000
@@ -96,20 +99,20 @@ class Command(Workload):
         names = dict.fromkeys((*self.consumes, *expected, *alternatives))
         return [TopicPartition(topic, number) for topic in names for number in range(topics[topic])]
 
-    def check_with(self, program: Program | None) -> KeyProblem | None:
+    def check_with(self, program: Program | None, placeholders: Collection[str] = PLACEHOLDERS) -> KeyProblem | None:
         """Returns the first problem of the commands when the nodes run `program`, or are brokers if it is None."""
         try:
-            self._check(program)
+            self._check(program, placeholders)
         except InvalidProgramError as error:
             return error.key, error.what, error.hint
         return None
 
-    def _check(self, program: Program | None) -> None:
+    def _check(self, program: Program | None, placeholders: Collection[str]) -> None:
         if self.consumes and program is not None:
             raise InvalidProgramError("consumes", "the nodes of [system] have no Kafka records", "remove `consumes`")
         if self.expect and program is not None:
             raise InvalidProgramError("expect", "the nodes of [system] have no Kafka records", "remove `expect`")
-        known = Placeholders(PLACEHOLDERS, ports=() if program is None else program.ports)
+        known = Placeholders(placeholders, ports=() if program is None else program.ports)
         commands = {"command": self.command} | ({"final_command": self.final_command} if self.final_command else {})
         env = parse_environment(self.env)
         cwd = self._cwd(program)
@@ -200,7 +203,7 @@ class Command(Workload):
             return None
         ready = parse_client_ready(self.ready)
         words = split_command(ready.argument, key="ready") if ready.kind == "command" else [ready.argument]
-        arguments = [substitute(word, _values(on, launch.work)) for word in words]
+        arguments = [substitute(word, _values(on.cluster, on.number, launch.work)) for word in words]
         return ClientReadiness(launch, ready.kind, arguments, ready_s, on._ready)
 
     async def final_read(self, on: Process) -> None:
@@ -254,14 +257,17 @@ class Command(Workload):
         return self._launch(on, "`final_command`", self.final_command, f"{on.workload}-final-{attempt}")
 
     def _launch(self, on: Process, name: str, command: str, log: str) -> Launch:
+        return self.launch(on.cluster, name, command, owner=on.workload, log=log, copy=on.number)
+
+    def launch(self, cluster: Cluster, name: str, command: str, *, owner: str, log: str, copy: int = 0) -> Launch:
+        """Returns how to start a command line with this `env` and `directory`. Each `owner` has its own `{dir}`."""
         # Every campaign loads this module, and a simulated one needs nothing of real clusters.
         from pytest_kcontroller.cluster.nodes.program.node import DEFAULT_ENV
         from pytest_kcontroller.cluster.real.cluster import RealCluster
 
-        cluster = on.cluster
         assert isinstance(cluster, RealCluster)  # only real clusters have CLIENTS
-        work = cluster.host.work / on.workload
-        values = _values(on, work)
+        work = cluster.host.work / owner
+        values = _values(cluster, copy, work)
         return Launch(
             name=name,
             command=[substitute(word, values) for word in split_command(command, key="command")],
@@ -277,9 +283,8 @@ def _parser(on: Process, consumes: Collection[str] | None = None) -> StepParser:
     return StepParser(lambda: on.cluster.nodes, on.clock.run_time_us, on.clock.now_us(), consumes)
 
 
-def _values(on: Process, work: Path) -> dict[str, object]:
-    cluster = cast("RealCluster", on.cluster)
-    return {**_cluster_values(cluster), "python": sys.executable, "process": on.number, "dir": work}
+def _values(cluster: Cluster, copy: int, work: Path) -> dict[str, object]:
+    return {**_cluster_values(cast("RealCluster", cluster)), "python": sys.executable, "process": copy, "dir": work}
 
 
 def _cluster_values(cluster: RealCluster) -> dict[str, object]:

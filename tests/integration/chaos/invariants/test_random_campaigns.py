@@ -30,6 +30,8 @@ NOT_DRAWN = {
         "target workload",
         *(f"command.{key.name}" for key in COMMAND),
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),
+        "kind healthy_after_healing",
+        *(f"invariants.{name}" for name in ("command", "env", "directory", "id")),
     },
     "sim has no fault on ZooKeeper's servers": {"target zookeeper", "target server-of"},
     "every campaign states `max_records_lost`": {"campaign.default_loss_limit"},

@@ -1,0 +1,200 @@
+"""Runs the commands of `healthy_after_healing`, and records their results for the invariant."""
+
+from __future__ import annotations
+
+import errno
+import os
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from kcontroller_chaos.analysis.health.stalls import unstalled
+from kcontroller_chaos.campaign.workloads import as_command, health_check_problem
+from kcontroller_chaos.feed import Feed
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.workloads.command.client import Launch
+from kcontroller_chaos.workloads.command.workload import RETRY_US
+from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, shorten
+from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.cluster.program.command import missing_script_hint
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.infra.supervision.processes import Supervised
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.history import HealthChecked, Record
+from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.runtime.nursery import Nursery, shielded, wait_done
+from pytest_kcontroller.runtime.platforms import require_linux
+from pytest_kcontroller.runtime.ports import Clock
+
+POLL_US = 20_000
+STALL_REPORT_US = 200_000
+"""The time that the host watch gets to record a stall that has just ended."""
+QUOTED_BYTES = 500
+NOT_EXECUTED = 127
+"""The exit status with which the supervisor reports a program that it cannot execute."""
+
+
+def check_can_run(checks: Iterable[HealthyAfterHealing], program: Program | None) -> None:
+    """Raises UsageError unless this machine can run the checks. `program` is what the nodes run, unless they are brokers."""
+    for check in checks:
+        require_linux("`healthy_after_healing`", instead="")  # elsewhere, a command's children could outlive it
+        if problem := health_check_problem(check, program):
+            key, what, hint = problem
+            raise UsageError(what, where=f"`healthy_after_healing({key}=...)`", hint=hint)
+
+
+class _Attempt(NamedTuple):
+    status: int | None
+    """None if the command was killed at the deadline."""
+    output: str
+    """The end of its stdout and stderr."""
+
+
+class _Deadline:
+    """A time limit that starts now. Stalls of the host do not count towards it."""
+
+    def __init__(self, limit_s: float, feed: Feed, clock: Clock) -> None:
+        self._feed = feed
+        self._clock = clock
+        self._limit_us = round(limit_s * 1e6)
+        self.since_us = clock.now_us()
+        self._until_us = self.since_us + self._limit_us
+
+    async def has_passed(self) -> bool:
+        now_us = self._clock.now_us()
+        if now_us < self._until_us:
+            return False
+        await self._clock.sleep_us(STALL_REPORT_US)
+        self._feed.poll()
+        stalled_us = unstalled(build_history(self._feed.events)).delay_us(self.since_us, now_us)
+        self._until_us = self.since_us + self._limit_us + stalled_us
+        return now_us >= self._until_us
+
+    @property
+    def is_half_over(self) -> bool:
+        return self._clock.now_us() > (self.since_us + self._until_us) / 2
+
+
+@dataclass(frozen=True, slots=True)
+class HealthChecks:
+    """The health checks of a run. They run concurrently, so that the `within_s` of each counts from the same moment."""
+
+    checks: Sequence[HealthyAfterHealing]
+    cluster: Cluster
+    feed: Feed
+    clock: Clock
+    record: Record
+
+    async def run_before_faults(self) -> None:
+        """Raises EnvironmentFailure if a check does not pass."""
+        await self._run_all(after_healing=False)
+
+    async def run_after_healing(self) -> None:
+        """Only records the results. Raises EnvironmentFailure if a command cannot be run."""
+        await self._run_all(after_healing=True)
+
+    async def _run_all(self, *, after_healing: bool) -> None:
+        async with Nursery() as tasks:
+            running = [tasks.start(self._run(check, after_healing), name=check.name) for check in self.checks]
+            for task in running:
+                await wait_done(task)
+
+    async def _run(self, check: HealthyAfterHealing, after_healing: bool) -> None:
+        limit_s = scaled(check.within_s)
+        deadline = _Deadline(limit_s, self.feed, self.clock)
+        owner = f"health-{check.id}" if check.id else "health"
+        name = f"the health check `{printable(check.command)}`"
+        launch = as_command(check).launch(self.cluster, name, check.command, owner=owner, log=owner)
+        attempt = await self._retry(launch, deadline)
+
+        problem = "" if attempt.status == 0 else f"{name} did not pass within {limit_s:g} s: {_describe(attempt)}"
+        self.record(
+            HealthChecked(
+                invariant=check.name,
+                after_healing=after_healing,
+                since_us=deadline.since_us,
+                status=attempt.status,
+                problem=problem,
+                log=f"logs/{launch.log.name}",
+            )
+        )
+        if problem and not after_healing:
+            hint = missing_script_hint(launch.command, launch.cwd)
+            hint = hint or "fix the command, or increase `within_s` if the system needs longer to start"
+            raise EnvironmentFailure(f"the system was not healthy before the first fault: {problem}", hint=hint)
+
+    async def _retry(self, launch: Launch, deadline: _Deadline) -> _Attempt:
+        """Returns the attempt that passed, or else the one that shows best why none did."""
+        reported = await self._attempt(launch, deadline)
+        while reported.status not in (0, None):
+            await self.clock.sleep_us(RETRY_US)
+            if await deadline.has_passed():
+                break
+            began_late = deadline.is_half_over
+            attempt = await self._attempt(launch, deadline)
+            if attempt.status is None and began_late:  # it need not have hung
+                break
+            reported = attempt
+        return reported
+
+    async def _attempt(self, launch: Launch, deadline: _Deadline) -> _Attempt:
+        """Runs the command once, and then kills whatever is left of it. All attempts append to one log."""
+        log = launch.log
+        log.touch()
+        offset = log.stat().st_size
+        launch.work.mkdir(exist_ok=True)
+        process = await Supervised.start(
+            launch.name, launch.command, log=log, cwd=launch.cwd, env=launch.env, cleanup=[launch.work]
+        )
+        try:
+            while process.returncode is None and not _is_oversized(log) and not await deadline.has_passed():
+                await self.clock.sleep_us(POLL_US)
+            status = process.returncode
+        finally:
+            await shielded(process.kill())
+
+        if _is_oversized(log):
+            shorten(log)
+            what = f"{launch.name} has printed more than {MAX_OUTPUT_BYTES >> 20} MiB, which could fill the disk"
+            raise EnvironmentFailure(what, hint="is it in a loop?")
+        attempt = _Attempt(status, _end_of(log, offset))
+        _check_executed(launch, attempt)
+        return attempt
+
+
+def _is_oversized(log: Path) -> bool:
+    return log.stat().st_size > MAX_OUTPUT_BYTES
+
+
+def _end_of(log: Path, offset: int) -> str:
+    """Returns the end of what the file has from `offset` on."""
+    with log.open("rb") as file:
+        start = max(offset, file.seek(0, os.SEEK_END) - QUOTED_BYTES)
+        file.seek(start)
+        text = file.read().decode(errors="replace").strip()
+    return f"...{text}" if start > offset else text
+
+
+def _check_executed(launch: Launch, attempt: _Attempt) -> None:
+    """Raises EnvironmentFailure if the output is the supervisor's. A script can exit with the same status."""
+    program, _, reason = attempt.output.rpartition(": ")
+    is_system_error = reason in map(os.strerror, errno.errorcode)
+    if attempt.status == NOT_EXECUTED and program == launch.command[0] and is_system_error:
+        hint = "check that the program exists, and that a script's first line names an installed interpreter"
+        raise EnvironmentFailure(f"{launch.name} could not be started: {reason}", hint=hint)
+
+
+def _describe(attempt: _Attempt) -> str:
+    if attempt.status is None:
+        ending = "it was still running"
+    elif attempt.status < 0:
+        ending = f"it was killed by signal {-attempt.status}"
+    else:
+        ending = f"it exited with status {attempt.status}"
+    if not attempt.output:
+        return f"{ending}, and printed nothing"
+    lines = (line.strip() for line in attempt.output.splitlines())
+    return f"{ending}, and printed: {printable(' | '.join(filter(None, lines)))}"
