@@ -67,8 +67,8 @@ from pytest_kcontroller.hookspecs import hookimpl
 
 evaluate = runner.evaluate_run
 
-def broken(run, *rest):
-    return 1 / (json.loads((run / "run.json").read_text())["seed"] - 2) and evaluate(run, *rest)
+def broken(run, *rest, **options):
+    return 1 / (json.loads((run / "run.json").read_text())["seed"] - 2) and evaluate(run, *rest, **options)
 
 runner.evaluate_run = broken
 
