@@ -22,6 +22,7 @@ __all__ = [
     "LinkUnreliable",
     "LogDirOffline",
     "Pause",
+    "ProduceFailure",
     "SessionEnd",
     "Starvation",
     "ZooKeeperDown",
@@ -148,6 +149,14 @@ class LinkDelay(LinkEffect):
     def round_trip_us(self, message_bytes: int) -> int:
         """Returns the time for a request and a response of this size."""
         return round(2000 * (self.delay_ms + (message_bytes / self.rate_kb_s if self.rate_kb_s else 0)))
+
+
+@dataclass(frozen=True, kw_only=True)
+class ProduceFailure(LinkEffect):
+    """The Produce requests for which the broker records `produce.disturbed` fail. All other requests work."""
+
+    name = "produce-failure"
+    link: str = CLIENT
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -8,8 +8,9 @@ are recorded, as evidence that the fault took effect.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 
-from pytest_kcontroller.model.history import AnswerLost, HoldReached, HoldReleased, Record
+from pytest_kcontroller.model.history import AnswerLost, HoldReached, HoldReleased, ProduceDisturbed, Record
 
 BEFORE_STATE_WRITE = "controller.before-state-write"
 """The controller has computed new partition states but has not written them to ZooKeeper."""
@@ -43,6 +44,14 @@ REPLY = "node.reply"
 REQUESTS = ("LeaderAndIsr", "UpdateMetadata", "StopReplica", "AlterPartition", "ControlledShutdown")
 """The APIs that REQUEST and REPLY accept: those between the controller and brokers."""
 
+PRODUCE = "Produce"
+"""REPLY also accepts this API, followed by the id of a fault: `node.reply:Produce:fault-0`."""
+
+PRODUCE_ERROR = "node.produce-error"
+"""A Produce request is rejected. Takes an error and the id of a fault: `node.produce-error:CORRUPT_MESSAGE:fault-0`."""
+
+_PRODUCE_REPLIES = f"{REPLY}:{PRODUCE}:"
+_PRODUCE_ERRORS = f"{PRODUCE_ERROR}:"
 _WITH_SUFFIX = (SENDER, REQUEST, REPLY)
 
 
@@ -83,13 +92,39 @@ class Holds:
 
     def loses(self, point: str) -> bool:
         """Returns whether to drop the current response, and counts it if so."""
-        if not (remaining := self._drops.get(point, 0)):
+        if not self._drops.get(point):
             return False
-        self._drops[point] = remaining - 1
-        if remaining == 1:
-            del self._drops[point]
+        self._count(point)
         self._record(AnswerLost(point=point))
         return True
+
+    def produce_error(self, partitions: Iterable[str]) -> str | None:
+        """Returns the name of the error with which to reject the current Produce request, and counts it if there is one."""
+        if (point := self._oldest(_PRODUCE_ERRORS)) is None:
+            return None
+        error = point.split(":")[1]
+        self._count(point)
+        self._record(ProduceDisturbed(point=point, partitions=list(partitions), error=error))
+        return error
+
+    def loses_produce_response(self, partitions: Iterable[str]) -> bool:
+        """Like `loses`, for the response to a Produce request."""
+        if (point := self._oldest(_PRODUCE_REPLIES)) is None:
+            return False
+        self._count(point)
+        self._record(ProduceDisturbed(point=point, partitions=list(partitions), error=None))
+        return True
+
+    def _oldest(self, prefix: str) -> str | None:
+        for point, remaining in self._drops.items():
+            if remaining and point.startswith(prefix):
+                return point
+        return None
+
+    def _count(self, point: str) -> None:
+        self._drops[point] -= 1
+        if not self._drops[point]:
+            del self._drops[point]
 
     def arm(self, point: str) -> None:
         """Makes tasks that reach `point` wait until it is released. Raises UnknownHoldPointError."""
@@ -115,7 +150,7 @@ class Holds:
 
 
 def _check(point: str) -> None:
-    known = point in (*POINTS, CONTROLLER_EVENTS, SENDER)
+    known = point in (*POINTS, CONTROLLER_EVENTS, SENDER) or point.startswith((_PRODUCE_REPLIES, _PRODUCE_ERRORS))
     name, colon, suffix = point.partition(":")
     if not known and not (
         colon and name in _WITH_SUFFIX and (suffix.isdecimal() if name == SENDER else suffix in REQUESTS)

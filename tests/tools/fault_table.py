@@ -14,6 +14,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import math
 import sys
 import tempfile
 import textwrap
@@ -51,6 +52,8 @@ BOUNCED_MS = 12000
 
 It is scaled like any timeout. `bounce` gets its own cluster, because other faults wait for a session to expire.
 """
+NEEDS_PRODUCER = "produce_error"
+"""This fault gets its own cluster, because the disk faults of the others would lose the producer's records."""
 PROGRAMS_ONLY = "only with `[system]`"
 """These clusters have brokers. tests/integration/system/test_zookeeper_events.py runs such a fault."""
 PROMPT_S = 3
@@ -61,7 +64,7 @@ SLOT_S = 4
 HEAD = """\
 [campaign]
 name = "every-fault"
-duration_s = 900
+duration_s = {duration_s}
 overtime_s = 300
 
 [cluster]
@@ -80,6 +83,14 @@ kind = "admin"
 action = "create_topic"
 topic = "late-{number}"
 at_s = {at_s}
+"""
+PRODUCER = """
+[[topics]]
+name = "payments"
+
+[[workload]]
+kind = "produce"
+topic = "payments"
 """
 FAULT = """
 [[faults]]
@@ -111,11 +122,11 @@ def cluster_for(name: str, backend: Backend, ensemble: bool = False) -> tuple[in
 
 def groups(backend: Backend, only: Sequence[str] = (), ensemble: bool = False) -> list[list[str]]:
     """Groups the faults that can share a cluster. `only` restricts them."""
-    found: dict[tuple[int, int], list[str]] = {}
+    found: dict[tuple[int, int, bool], list[str]] = {}
     for name in supported(backend):
         if only and name not in only:
             continue
-        found.setdefault(cluster_for(name, backend, ensemble), []).append(name)
+        found.setdefault((*cluster_for(name, backend, ensemble), name == NEEDS_PRODUCER), []).append(name)
     return list(found.values())
 
 
@@ -123,10 +134,16 @@ def campaign(directory: Path, backend: Backend, names: Sequence[str], *, ensembl
     """Schedules armed faults first, one per slot, then the rest in sequence."""
     ((zookeepers, session_timeout_ms),) = {cluster_for(name, backend, ensemble) for name in names}
     duration_s = session_timeout_ms / 1000 + 1 if ensemble else 1
-    text, before, number = HEAD.format(session_timeout_ms=session_timeout_ms, zookeepers=zookeepers), "", 0
+    campaign_s = 2 if NEEDS_PRODUCER in names else 900  # a run with a producer lasts its whole duration
+    text = HEAD.format(duration_s=campaign_s, session_timeout_ms=session_timeout_ms, zookeepers=zookeepers)
+    before = ""
+    number = 0
     for name in sorted(names, key=lambda name: not FAULTS[name].may_miss):
         fault = FAULTS[name]
         lines = [] if ZOOKEEPERS in fault.needs else ['target = "controller"']
+        if name == NEEDS_PRODUCER:
+            lines = ['target = "leader-of:payments-0"']
+            text += PRODUCER
         lines += [] if fault.mode is None else [f'mode = "{fault.mode}"']
         lines.append(PARAMETERS.get(name, PARAMETERS.get(fault.kind, f"duration_s = {duration_s}")))
         if fault.may_miss:
@@ -183,21 +200,26 @@ def format_results(results: Sequence[RunResult]) -> str:
 
 
 def table() -> str:
-    """Returns the stored times of the slow or unobserved faults as a Markdown table."""
-    times: dict[str, dict[str, float]] = json.loads(TIMES.read_text(encoding="utf-8"))
+    """Returns the stored times of the slow or unobserved faults as a Markdown table.
+
+    A time of null means that the fault has not been measured on that backend.
+    """
+    times: dict[str, dict[str, float | None]] = json.loads(TIMES.read_text(encoding="utf-8"))
     names = [backend for backend in backends.BACKENDS if backend.name in times]
     lines = ["| fault | " + " | ".join(f"`{backend.name}`" for backend in names) + " |", "|---|" + "---|" * len(names)]
     for name in FAULTS:
-        measured = [times[backend.name].get(name) for backend in names if name not in unsupported(backend)]
-        if all(seconds is not None and seconds <= PROMPT_S for seconds in measured):
+        stored = [times[backend.name].get(name, math.inf) for backend in names if name not in unsupported(backend)]
+        if all(seconds is None or seconds <= PROMPT_S for seconds in stored):
             continue
-        cells = [_cell(times[backend.name].get(name), unsupported(backend).get(name)) for backend in names]
+        cells = [_cell(times[backend.name].get(name, math.inf), unsupported(backend).get(name)) for backend in names]
         lines.append(f"| `{name}` | {' | '.join(cells)} |")
     return "\n".join(lines) + f"\n\nEvery other measured fault is observed within {PROMPT_S} s.\n"
 
 
 def _cell(seconds: float | None, missing: str | None) -> str:
-    if seconds is not None:
+    if seconds is None:
+        return "not measured"
+    if seconds < math.inf:
         return f"{seconds:.2f} s"
     if missing == PROGRAMS_ONLY:
         return PROGRAMS_ONLY

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._counted import CountedFault
 from kcontroller_chaos.faults.drop_reply import DropReply
 from kcontroller_chaos.faults.hold_request import HoldRequest
 from pytest_kcontroller.cluster import support
@@ -15,6 +16,11 @@ from pytest_kcontroller.plugin.precedence import is_builtin
 
 _TO_REPLICAS = ("LeaderAndIsr", "StopReplica")
 """The requests that a controller never receives."""
+NO_BUILTIN_BROKERS = (
+    "a fault on Produce needs built-in brokers, but with `controllers` the brokers are Kafka's",
+    "remove `controllers`, and use a backend with built-in nodes",
+)
+"""A message and a hint."""
 _OF_BROKERS = ("random", "others", "rack", "leader-of")
 """The targets that are always brokers."""
 
@@ -30,6 +36,8 @@ def check_role(fault: Fault, target: str, controllers: Collection[int]) -> tuple
     """Returns a message and a hint if the target is a node of the wrong role for the fault."""
     if not controllers or fault.on_zookeeper:
         return None
+    if isinstance(fault, CountedFault) and fault.on_produce:
+        return NO_BUILTIN_BROKERS
     is_controller = _is_controller(target, controllers)
     if DISKS in fault.needs and is_controller:
         return f"{fault.kind} needs a broker's disk, but {target!r} only controls", "use `random`, or name a broker"

@@ -99,7 +99,8 @@ FAULT_KEYS = (
     Key(
         "duration_s",
         "number",
-        "time until healing, which also waits until the fault is observed; default: heal once observed",
+        "time until healing, which also waits until the fault is observed; "
+        "default: heal once observed, or on Produce after `count` requests",
         None,
         "s",
         minimum=0,

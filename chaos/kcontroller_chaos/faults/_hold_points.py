@@ -43,6 +43,10 @@ class HoldPointFault(Fault):
     def hold_point(self) -> str:
         """The name of the hold point to arm."""
 
+    def armed_point(self, on: Injection) -> str:
+        """Returns the name under which this injection arms the hold point."""
+        return self.hold_point
+
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(HOLDS, on.node).hold(on.node, self.hold_point)
 
@@ -63,7 +67,7 @@ class HoldPointFault(Fault):
 
     async def heal(self, on: Injection) -> None:
         try:
-            await on.cluster.capability(HOLDS, on.node).release(on.node, self.hold_point)
+            await on.cluster.capability(HOLDS, on.node).release(on.node, self.armed_point(on))
         except EnvironmentFailure:
             if not has_exited(on):
                 raise

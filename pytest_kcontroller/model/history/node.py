@@ -99,6 +99,17 @@ class AnswerLost(HistoryEvent):
 
 
 @event
+class ProduceDisturbed(HistoryEvent):
+    """A fault made the broker reject a Produce request without storing it, or drop the response to one."""
+
+    kind = "produce.disturbed"
+    text = "a Produce request for {partitions} failed at {point}"
+    point: Point
+    partitions: Annotated[list[str], About("the partitions of the request, such as `orders-0`")]
+    error: Annotated[str | None, About("the name of the injected error; null if the response was dropped")]
+
+
+@event
 class MutantCounts(HistoryEvent):
     """How often a mutant's replacements ran. On the `sim` backend the engine records this event."""
 

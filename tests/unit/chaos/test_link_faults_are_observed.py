@@ -229,4 +229,5 @@ def test_generated_parameters_are_observed(fault_class: type[Fault]) -> None:
 def test_within_s_never_exceeds_the_runner_limit(fault_class: type[Fault]) -> None:
     cluster = SimpleNamespace(session_timeout_ms=MAX_SESSION_MS, stop_s=60, checkpoint_s=60, has=bool)
     on = SimpleNamespace(cluster=cluster, session_timeout_ms=MAX_SESSION_MS, outlives_session=True, node=0)
+    on.duration_s = None
     assert all(fault.within_s(cast("Injection", on)) <= MAX_OBSERVE_S for fault in extremes(fault_class))

@@ -16,8 +16,11 @@ from kcontroller_chaos.audit.leader.partition import Broker
 from kcontroller_chaos.audit.leader.produce import ProduceRules
 from kcontroller_chaos.audit.leader.report import ERRORS, IN_TIME, ISR, RESPONSES, Report
 from kcontroller_chaos.audit.logs import LogChange
+from kcontroller_chaos.audit.roles import writer_node
 from kcontroller_chaos.feed import Event
+from pytest_kcontroller.model.history import ProduceDisturbed
 from pytest_kcontroller.sim.tap import DiskChange
+from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey
 
 _Rules = dict[tuple[str, Any], Callable[[Exchange, Broker], None]]
@@ -32,14 +35,15 @@ class LeaderAuditor(Auditor):
       controller may elect has fetched the batch.
     - Its high watermark never decreases. It is the lowest offset that the ISR and the joining followers have fetched.
     - Fetch, ListOffsets and OffsetForLeaderEpoch return what the log on its disk holds.
-    - An error is returned exactly if the role, the leader epoch, the batch, the ISR, a timeout or the disk explains it.
+    - An error is returned exactly if the role, the leader epoch, the batch, the ISR, a timeout or the disk explains it,
+      or a fault has injected it into that response.
     - It requests the removal of a follower only after replica.lag.time.max.ms of lag, and an addition only for a live
       follower that has fetched up to the high watermark and the start of the epoch.
     - It requests those changes, retries them, notifies silent followers and completes waiting requests in time.
     """
 
     invariants = (RESPONSES, ERRORS, ISR, IN_TIME)
-    kinds = KINDS
+    kinds = (*KINDS, ProduceDisturbed.kind)
 
     def __init__(self, observed: Observed, findings: defaultdict[str, Findings]) -> None:
         super().__init__(observed, findings)
@@ -87,7 +91,10 @@ class LeaderAuditor(Auditor):
         return check
 
     def event(self, event: Event) -> None:
-        self._brokers.apply(event)
+        if event["kind"] != ProduceDisturbed.kind:
+            self._brokers.apply(event)
+        elif event["error"] and (broker := self._brokers.get(writer_node(event))):
+            self._produce.rejected_by_fault(broker, ErrorCode[event["error"]])
 
     def disk(self, change: DiskChange) -> None:
         self._brokers.disk(change)

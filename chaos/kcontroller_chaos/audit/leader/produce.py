@@ -89,6 +89,10 @@ class _Request:
     wait: Wait
     configured: bool
     """Whether the broker had the configs, so that it decided on each batch as soon as the request arrived."""
+    new_topics: list[str]
+    """The topics whose configs the broker first needed for this request."""
+    injected_error: int | None = None
+    """The error with which a fault has rejected the request."""
 
 
 class ProduceRules(Rules):
@@ -99,11 +103,14 @@ class ProduceRules(Rules):
         self._requests = WeakKeyDictionary[Exchange, _Request]()
         self._unappended: dict[tuple[object, ...], list[_Batch]] = {}
         """(broker, partition, fingerprint) -> the requested batches that the broker may still append."""
+        self._latest: dict[int, _Request] = {}
+        """The request that each broker has read last."""
 
     def handled(self, exchange: Exchange, broker: Broker) -> None:
         """Notes the request's batches, before the broker acts on them."""
         request = exchange.request
         batches: list[_Batch] = []
+        new_topics: list[str] = []
         for topic in request.topic_data:
             for entry in topic.partition_data:
                 tp = TopicPartition(topic.name, entry.index)
@@ -117,10 +124,12 @@ class ProduceRules(Rules):
                 batches.append(batch)
                 if header is not None:
                     self._unappended.setdefault((broker, tp, fingerprint(header)), []).append(batch)
-                if led is not None:
-                    broker.config_needed_us.setdefault(tp.topic, self.now_us())
+                if led is not None and tp.topic not in broker.config_needed_us:
+                    broker.config_needed_us[tp.topic] = self.now_us()
+                    new_topics.append(tp.topic)
         configured = all(batch.tp.topic in broker.configured for batch in batches)
-        state = self._requests[exchange] = _Request(batches, Wait(), configured)
+        state = self._requests[exchange] = _Request(batches, Wait(), configured, new_topics)
+        self._latest[broker.id] = state
         if len(batches) > 1:
             for batch in batches:
                 batch.causes = self._causes(broker, batch)
@@ -131,6 +140,16 @@ class ProduceRules(Rules):
             if configured and batch.led and batch.header and (original := original_of(batch.led, batch.header)):
                 self._make_due_when_committed(batch.led, state.wait, original)
                 batch.led.raise_floor(self.now_us())
+
+    def rejected_by_fault(self, broker: Broker, code: int) -> None:
+        """Notes that the broker will not act on the request that it has just read, but return this error."""
+        state = self._latest[broker.id]
+        state.injected_error = code
+        state.wait.end()
+        for batch in state.batches:
+            self._stop_expecting_append(broker, batch)
+        for topic in state.new_topics:
+            del broker.config_needed_us[topic]
 
     def _make_due_when_committed(self, led: Led, wait: Wait, stored: BatchHeader) -> None:
         """Makes the response due when the batch is certainly committed."""
@@ -225,7 +244,7 @@ class ProduceRules(Rules):
                 self.report.add(RESPONSES, "produce-result", f"{seen}, {written}", broker, batch.tp)
             elif result.error_code == ErrorCode.NONE:
                 self._check_success(exchange, broker, batch, result, is_single=is_single)
-            elif is_exact:
+            elif is_exact and result.error_code != state.injected_error:
                 self._check_failure(exchange, broker, batch, result.error_code, configured=state.configured)
 
     def _stop_expecting_append(self, broker: Broker, batch: _Batch) -> None:

@@ -14,8 +14,10 @@ from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import FOREVER, Block, Span, Stretches
 from kcontroller_chaos.analysis.leftovers import leftovers
+from kcontroller_chaos.effects import ProduceFailure
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PROBE, PRODUCE, Operation
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.invariants._duties.disturbed import DisturbedWrites
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
@@ -101,6 +103,7 @@ class Facts:
         if not self.history.of(WorkloadStarted):
             return []
 
+        disturbed = DisturbedWrites(self.history)
         started: dict[int, int] = {}
         last: dict[tuple[str, int], Operation] = {}
         completed: list[tuple[int, Operation, Operation | None]] = []
@@ -112,6 +115,9 @@ class Facts:
             else:
                 client = (step["workload"], step["process"])
                 start_us = started.pop(step["id"], step["t_us"])
+                if disturbed.includes(start_us, step):
+                    last.pop(client, None)
+                    continue
                 completed.append((start_us, step, last.get(client)))
                 last[client] = step
         return completed
@@ -125,6 +131,8 @@ class Facts:
         """The periods of all faults, or of those on one node."""
         blocks = []
         for attempt in attempts(self.history):
+            if attempt.effects == (ProduceFailure(),):
+                continue  # `operations` leaves out the writes that it has hit
             if attempt.fault is not None and (node is None or node in attempt.nodes):
                 blocks.append(Block(attempt.asked_us, attempt.end_us, attempt.name))
         return blocks

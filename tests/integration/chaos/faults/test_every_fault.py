@@ -22,10 +22,21 @@ SIMULATED = backends.simulated()
 BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
 """One class per mode."""
 SUPPORTED = [one for one in BUILTIN if not set(one.needs) & set(SIMULATED.lacks)]
+PRODUCER = """
+[[topics]]
+name = "everywhere"
+replicas = [[0], [1], [2], [3], [4]]
+
+[[workload]]
+kind = "produce"
+topic = "everywhere"
+rate = 2
+"""
 PARAMETERS: Mapping[str, str] = {
     "drop_reply": 'request = "UpdateMetadata"',
     "hold_request": 'request = "UpdateMetadata"\nduration_s = 1',
     "pause": "duration_s = 2.5",
+    "produce_error": f"duration_s = 1\n{PRODUCER}",
 }
 """Maps KIND[:MODE] to the TOML lines that replace `duration_s = 1`."""
 

@@ -1,0 +1,73 @@
+"""Shared code of faults that hit a number of requests, and then end by themselves.
+
+A fault on Produce affects only clients. Each has its own hold point, so that overlapping ones keep their own counts.
+"""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Sequence
+
+from kcontroller_chaos import effects
+from kcontroller_chaos.faults._hold_points import HoldPointFault, has_exited, is_point_event, point_evidence
+from kcontroller_chaos.feed import Event
+from kcontroller_chaos.injection import Evidence, Injection
+from pytest_kcontroller.cluster.capabilities import HOLDS
+from pytest_kcontroller.model.history import AnswerLost, ProduceDisturbed
+
+PRODUCE_WAIT_S = 30.0
+"""How long a fault without a duration waits for Produce requests, before KC_TIMEOUT_SCALE."""
+NO_PRODUCE_HINT = (
+    "the fault hit no Produce request, so run a producer and target its leader, as in `leader-of:orders-0`; "
+    "a restart of the broker ends the fault, and `acks=0` has no response to drop"
+)
+_POLL_US = 20_000
+
+
+class CountedFault(HoldPointFault):
+    """Hits the next `count` requests that pass a hold point."""
+
+    __slots__ = ()
+
+    count: int
+
+    @property
+    @abstractmethod
+    def on_produce(self) -> bool:
+        """Whether the requests are those of producers."""
+
+    def declared_effects(self) -> Sequence[effects.Effect]:
+        return (effects.ProduceFailure(),) if self.on_produce else ()
+
+    def armed_point(self, on: Injection) -> str:
+        return f"{self.hold_point}:{on.fault}" if self.on_produce else self.hold_point
+
+    async def inject(self, on: Injection) -> None:
+        await on.cluster.capability(HOLDS, on.node).lose(on.node, self.armed_point(on), self.count)
+
+    async def observe(self, on: Injection) -> Evidence:
+        """Waits for the node's event that the fault has hit a request."""
+        return point_evidence(await on.feed.wait(lambda event: self._is_hit(event, on), since=on.since))
+
+    async def verify_active(self, on: Injection) -> None:
+        """Checks nothing: the fault ends by itself after `count` requests."""
+
+    def within_s(self, on: Injection) -> float:
+        least_s = HoldPointFault.within_s(self, on)
+        if not self.on_produce:
+            return least_s
+        return PRODUCE_WAIT_S if on.duration_s is None else max(least_s, on.duration_s)
+
+    async def wait_until_spent(self, on: Injection) -> None:
+        """Waits until `count` requests are hit, or the fault has ended with the node's process."""
+        hits = 0
+        position = on.since
+        while hits < self.count and not has_exited(on):
+            await on.clock.sleep_us(_POLL_US)
+            events = on.feed.events[position:]
+            position += len(events)
+            hits += sum(self._is_hit(event, on) for event in events)
+
+    def _is_hit(self, event: Event, on: Injection) -> bool:
+        kind = ProduceDisturbed.kind if self.on_produce else AnswerLost.kind
+        return is_point_event(event, kind, self.armed_point(on), on.node)

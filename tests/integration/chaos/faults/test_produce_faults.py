@@ -1,0 +1,271 @@
+"""Faults on Produce hit exactly their requests, and excuse nothing else."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.faults._counted import PRODUCE_WAIT_S
+from kcontroller_chaos.faults.produce_error import ERRORS
+from kcontroller_chaos.history.read import read_history
+from kcontroller_chaos.runner.run import Options, run_once
+from pytest_kcontroller import KCluster
+from pytest_kcontroller.broker.replication.handlers import produce
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.controller.machines.partitions import PartitionMachine
+from pytest_kcontroller.errors import EnvironmentFailure, ProduceError
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.node import requests
+from pytest_kcontroller.wire.errors import ErrorCode
+from tests.tools.tiers import exhaustive_except
+
+pytestmark = pytest.mark.simulated
+
+CAMPAIGN = """
+[campaign]
+name = "produce"
+duration_s = {duration_s}
+
+[cluster]
+nodes = 3
+session_timeout_ms = 1000
+
+[[topics]]
+name = "orders"
+replicas = [[0, 1]]
+
+[[topics]]
+name = "idle"
+replicas = [[2, 1]]
+"""
+"""Node 0 is the controller, and leads the only partition with a producer."""
+DROP = {"kind": "drop_reply", "request": "Produce"}
+REJECT = {"kind": "produce_error", "error": "MESSAGE_TOO_LARGE"}
+EACH_FAULT = pytest.mark.parametrize("keys", [DROP, REJECT], ids=["drop_reply", "produce_error"])
+
+
+def table(name: str, keys: dict[str, object]) -> str:
+    lines = [f"{key} = {json.dumps(value)}\n" for key, value in keys.items()]
+    return f"[[{name}]]\n{''.join(lines)}"
+
+
+def fault(keys: dict[str, object], **more: object) -> str:
+    return table("faults", {"target": "node:0", "at_s": 1, **keys, **more})
+
+
+def producer(**keys: object) -> str:
+    return table("workload", {"kind": "produce", "topic": "orders", **keys})
+
+
+@dataclass
+class Outcome:
+    verdict: str
+    details: Any
+    directory: Path
+
+    @property
+    def violated(self) -> set[str]:
+        return {entry["name"] for entry in self.details["invariants"] if entry["verdict"] == "violated"}
+
+    def events(self, kind: str) -> list[Any]:
+        return list(read_history(self.directory / "history").of(kind))
+
+    def results(self) -> list[tuple[str, str | None]]:
+        """Returns the outcome and the error of each write that did not succeed."""
+        steps = read_history(self.directory / "history").operations()
+        writes = [step for step in steps if step["f"] == "produce"]
+        return [(step["type"], step.get("error")) for step in writes if step["type"] in ("fail", "info")]
+
+
+Run = Callable[..., Outcome]
+
+
+@pytest.fixture
+def run(tmp_path: Path) -> Run:
+    def run(*tables: str, duration_s: float = 3) -> Outcome:
+        file = tmp_path / "produce.toml"
+        file.write_text(CAMPAIGN.format(duration_s=duration_s) + "".join(tables))
+        result = asyncio.run(run_once(load_campaign(file), 1, Options(out=tmp_path, backend="sim")))
+        return Outcome(result.verdict, result.details, result.path)
+
+    return run
+
+
+@pytest.mark.parametrize("error", exhaustive_except(ERRORS, "UNKNOWN_PRODUCER_ID"))
+def test_every_client_survives_an_error_and_no_broker_is_blamed(run: Run, error: str) -> None:
+    clients = producer(), producer(idempotent=True), producer(acks=1), producer(acks=0)
+    probe = table("workload", {"kind": "probe", "topic": "orders"})
+    outcome = run(*clients, probe, fault(REJECT, error=error, count=40, at_s=0))
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert [event["error"] for event in outcome.events("produce.disturbed")] == [error] * 40
+
+
+def test_a_rejected_record_fails_and_is_not_stored(run: Run) -> None:
+    outcome = run(producer(), fault(REJECT, error="TOPIC_AUTHORIZATION_FAILED", count=3))
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert outcome.results() == [("fail", "TOPIC_AUTHORIZATION_FAILED")] * 3
+
+
+@pytest.mark.parametrize(("idempotent", "results"), [(False, [("info", "NETWORK_EXCEPTION")] * 3), (True, [])])
+def test_only_an_idempotent_producer_retries_after_a_dropped_response(
+    run: Run, idempotent: bool, results: list[object]
+) -> None:
+    outcome = run(producer(idempotent=idempotent), fault(DROP, count=3))
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert outcome.results() == results
+
+
+def test_overlapping_faults_keep_their_own_counts(run: Run) -> None:
+    faults = fault(REJECT, count=2), fault(REJECT, count=3), fault(DROP, count=1), fault(DROP, count=2)
+    outcome = run(producer(), *faults)
+    assert outcome.verdict == "held", outcome.details["parts"]
+    hit_by = sorted(event["point"].rpartition(":")[2] for event in outcome.events("produce.disturbed"))
+    assert hit_by == ["fault-0"] * 2 + ["fault-1"] * 3 + ["fault-2"] + ["fault-3"] * 2
+
+
+def lasted_s(outcome: Outcome) -> float:
+    applied = outcome.events("fault.applied")[0]
+    (healed,) = (event for event in outcome.events("fault.healed") if event["fault"] == applied["fault"])
+    return float(healed["t_us"] - applied["t_us"]) / 1e6
+
+
+def test_a_fault_without_an_end_stops_at_its_limit(run: Run) -> None:
+    outcome = run(producer(rate=1), fault(REJECT, count=1000))
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert lasted_s(outcome) == pytest.approx(scaled(PRODUCE_WAIT_S), abs=0.1)
+    assert [event["trigger"] for event in outcome.events("trigger.missed")] == [
+        "Produce request 1000 of the fault fault-0"
+    ]
+
+
+def test_a_duration_ends_the_fault_before_its_count(run: Run) -> None:
+    outcome = run(producer(), fault(REJECT, count=1000, duration_s=1))
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert lasted_s(outcome) == pytest.approx(1, abs=0.1)
+
+
+@EACH_FAULT
+def test_the_fault_ends_with_its_broker(run: Run, keys: dict[str, object]) -> None:
+    kill = table("faults", {"kind": "kill", "target": "node:0", "when": "observed:fault-0", "duration_s": 0.5})
+    outcome = run(producer(), fault(keys, count=1000), kill, duration_s=5)
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert lasted_s(outcome) < 2
+
+
+@pytest.mark.parametrize(
+    "tables",
+    [
+        [fault(REJECT, duration_s=1)],
+        [fault(DROP, target="node:2", duration_s=1), producer()],
+        [fault(DROP, duration_s=1), producer(acks=0)],
+    ],
+    ids=["no producer", "another broker", "no response to drop"],
+)
+def test_a_fault_that_hits_no_request_is_not_observed(run: Run, tables: list[str]) -> None:
+    outcome = run(*tables)
+    assert outcome.verdict == "environment"
+    (missed,) = outcome.events("fault.not-observed")
+    assert "the fault hit no Produce request" in missed["why"]
+
+
+@pytest.mark.slow
+@EACH_FAULT
+def test_a_late_election_is_found_during_the_fault(
+    run: Run, monkeypatch: pytest.MonkeyPatch, keys: dict[str, object]
+) -> None:
+    """The election does happen, so only a deadline finds the bug. The controller's requests are hit all the time."""
+    kill = fault({"kind": "kill"}, target="node:2", at_s=1.5, duration_s=5)
+    tables = producer(rate=20), fault(keys, count=1000, duration_s=6), kill
+    assert run(*tables, duration_s=8).verdict == "held"
+    original = PartitionMachine.trigger_online
+
+    async def late(machine: PartitionMachine, cause: str, *arguments: Any) -> Any:
+        if cause == "BrokerChange":
+            await asyncio.sleep(1.5)
+        return await original(machine, cause, *arguments)
+
+    monkeypatch.setattr(PartitionMachine, "trigger_online", late)
+    violated = run(*tables, duration_s=8).violated
+    assert "leaders-in-time" in violated
+    assert all(name.endswith("-in-time") or name == "due-work-is-done" for name in violated), violated
+
+
+@pytest.mark.exhaustive
+@EACH_FAULT
+def test_a_wrong_state_is_found_during_the_fault(tmp_path: Path, keys: dict[str, object]) -> None:
+    """With KAFKA-3143, the next controller leaves the dead one in the ISR."""
+    topic = table("topics", {"name": "busy", "replicas": [[1, 0], [2, 0]]})
+    faults = fault(keys, target="others", count=1000, duration_s=5) + fault({"kind": "kill"}, at_s=1.5, duration_s=4)
+    file = tmp_path / "mutant.toml"
+    file.write_text(CAMPAIGN.format(duration_s=7) + topic + producer(topic="busy") + faults)
+    command = ["campaign", "run", str(file), "--backend", "sim", "--seeds", "1", "--out", str(tmp_path)]
+    assert main(command) == 0
+    assert main([*command, "--mutant", "KAFKA-3143"]) == 1
+
+
+@EACH_FAULT
+def test_the_same_error_without_a_cause_is_found_once_the_count_is_spent(
+    run: Run, monkeypatch: pytest.MonkeyPatch, keys: dict[str, object]
+) -> None:
+    original = produce._admit
+
+    def reject(manager: Any, *arguments: Any) -> Any:
+        if 3 < asyncio.get_running_loop().time() < 6:
+            raise produce.PartitionError(ErrorCode.CORRUPT_MESSAGE, "a planted bug")
+        return original(manager, *arguments)
+
+    monkeypatch.setattr(produce, "_admit", reject)
+    injected = {**keys, "error": "CORRUPT_MESSAGE"} if keys is REJECT else keys
+    outcome = run(producer(), fault(injected, duration_s=7), duration_s=8)
+    assert outcome.violated == {"leader-errors-have-causes", "due-work-is-done"}
+
+
+def test_a_broker_that_returns_another_error_than_the_injected_one_is_blamed(
+    run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    original = requests._rejection
+    monkeypatch.setattr(requests, "_rejection", lambda request, _: original(request, ErrorCode.CORRUPT_MESSAGE))
+    assert run(producer(), fault(REJECT)).violated == {"leader-errors-have-causes"}
+
+
+def test_a_follower_may_stay_in_the_isr_while_every_record_is_rejected(run: Run) -> None:
+    """After REQUEST_TIMED_OUT, the producer cannot tell that the leader has nothing new."""
+    cut = fault({"kind": "partition"}, mode="data", target="node:1", at_s=1.01, duration_s=60)
+    timeouts = fault(REJECT, error="REQUEST_TIMED_OUT", count=1000, duration_s=61)
+    outcome = run(producer(rate=1), timeouts, cut, duration_s=63)
+    assert outcome.verdict == "held", outcome.details["parts"]
+
+
+@EACH_FAULT
+def test_the_kafka_backend_refuses_the_fault(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], keys: dict[str, object]
+) -> None:
+    file = tmp_path / "produce.toml"
+    file.write_text(CAMPAIGN.format(duration_s=3) + producer() + fault(keys))
+    assert main(["campaign", "run", str(file), "--backend", "kafka", "--out", str(tmp_path / "runs")]) == 2
+    assert "backend 'kafka' does not support hold points" in capsys.readouterr().err
+    assert not (tmp_path / "runs").exists()
+
+
+@pytest.mark.kcontroller(backend="sim", nodes=1)
+def test_the_fixture_rejects_and_drops(kcluster: KCluster, chaos: Any) -> None:
+    kcluster.create_topic("orders")
+    kcluster.wait_until_converged()
+    with chaos.fault("produce_error", error="MESSAGE_TOO_LARGE"), pytest.raises(ProduceError, match="TOO_LARGE"):
+        kcluster.produce("orders", ["rejected"])
+    with chaos.fault("produce_error", count=3):
+        kcluster.produce("orders", ["retried"])
+    with chaos.fault("drop_reply", request="Produce"):
+        kcluster.produce("orders", ["once"])
+    assert [record.value for record in kcluster.consume("orders")] == [b"retried", b"once"]
+    kcluster.check()
+
+    with pytest.raises(EnvironmentFailure, match="hit no Produce request"):
+        chaos.inject("produce_error").heal()
