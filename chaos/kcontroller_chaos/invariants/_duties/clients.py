@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod
 from kcontroller_chaos.analysis.faults import applied_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, Span
-from kcontroller_chaos.effects import DATA, LinkCut
+from kcontroller_chaos.effects import CLIENT, DATA, LinkCut, LinkReset
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE, Operation
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
@@ -26,9 +26,10 @@ def client_operations(facts: Facts) -> Iterator[Due]:
 
     One quick failure is allowed, because it may be how the client learns of an earlier loss of records, or of a new
     leader. A second is allowed if it is how the client learns that its connection to that leader is closed. Each
-    restarted node can leave one more closed connection, which the client notices only when it next uses it.
+    node that restarted, or whose clients were reset, can leave one more closed connection, which the client notices
+    only when it next uses it.
     """
-    starts = [[process.start_us for process in processes] for processes in facts.health.processes.values()]
+    closes = [_closes_us(facts, node) for node in facts.health.processes]
     network_errors: dict[tuple[str, int], list[int]] = {}
     for start_us, step, previous in facts.operations:
         end_us = step["t_us"]
@@ -36,7 +37,7 @@ def client_operations(facts: Facts) -> Iterator[Due]:
         client = step["workload"], step["process"]
         if step.get("error") == ErrorCode.NETWORK_EXCEPTION.name:
             network_errors.setdefault(client, []).append(end_us)
-            again = again and not _restarts_explain(network_errors[client], starts)
+            again = again and not _closes_explain(network_errors[client], closes)
         elif step["type"] == OK:
             network_errors.pop(client, None)
 
@@ -61,21 +62,30 @@ def _fails_again(step: Operation, previous: Operation) -> bool:
     return step.get("error") != ErrorCode.NETWORK_EXCEPTION.name or previous.get("error") == step.get("error")
 
 
-def _restarts_explain(errors_us: Sequence[int], starts: Sequence[Sequence[int]]) -> bool:
-    """Whether a client's network errors since the last restart are at most one for each restarted node.
+def _closes_us(facts: Facts, node: int) -> list[int]:
+    """Returns the times at which the node's clients lost their connections: its restarts, and the resets of its link."""
+    closes_us = [process.start_us for process in facts.health.processes[node][1:]]
+    for fault in applied_faults(facts.history):
+        if node in fault.nodes and LinkReset(link=CLIENT) in fault.effects:
+            closes_us.append(fault.asked_us)
+    return closes_us
 
-    `errors_us` are the times of those since its last success. `starts` has the start times of each node's processes.
+
+def _closes_explain(errors_us: Sequence[int], closes: Sequence[Sequence[int]]) -> bool:
+    """Whether a client's network errors since the last close are at most one for each node that closed its connections.
+
+    `errors_us` are the times of those since its last success. `closes` has each node's `_closes_us`.
     """
-    last_restarts_us = []
-    for node_starts_us in starts:
-        restarts_us = [t_us for t_us in node_starts_us[1:] if t_us <= errors_us[-1]]
-        if restarts_us:
-            last_restarts_us.append(max(restarts_us))
-    if not last_restarts_us:
+    last_closes_us = []
+    for node_closes_us in closes:
+        earlier_us = [t_us for t_us in node_closes_us if t_us <= errors_us[-1]]
+        if earlier_us:
+            last_closes_us.append(max(earlier_us))
+    if not last_closes_us:
         return False
-    since_us = max(last_restarts_us)
+    since_us = max(last_closes_us)
     recent_errors_us = [t_us for t_us in errors_us if t_us >= since_us]
-    return len(recent_errors_us) <= len(last_restarts_us)
+    return len(recent_errors_us) <= len(last_closes_us)
 
 
 def isr_shrinks(facts: Facts) -> Iterator[Due]:

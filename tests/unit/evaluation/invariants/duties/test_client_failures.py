@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.invariants._duties.clients import _fails_again, _restarts_explain
+from kcontroller_chaos.invariants._duties.clients import _closes_explain, _fails_again
 
 
 @pytest.mark.parametrize(
@@ -22,18 +22,18 @@ def test_second_failure(first: str, second: str, counts: bool) -> None:
 
 
 @pytest.mark.parametrize(
-    ("errors_us", "starts", "explained"),
+    ("errors_us", "closes", "explained"),
     [
-        ([7, 8], [[0], [0]], False),
-        ([7, 8], [[0, 5], [0]], False),
-        ([7, 8], [[0, 4, 5], [0]], False),
-        ([7, 8], [[0, 5], [0, 9]], False),
-        ([7, 8], [[0, 5], [0, 6]], True),
-        ([7, 8, 9], [[0, 5], [0, 6]], False),
-        ([3, 4, 7, 8], [[0, 5], [0, 6]], True),
+        ([7, 8], [[], []], False),
+        ([7, 8], [[5], []], False),
+        ([7, 8], [[4, 5], []], False),
+        ([7, 8], [[5], [9]], False),
+        ([7, 8], [[5], [6]], True),
+        ([7, 8, 9], [[5], [6]], False),
+        ([3, 4, 7, 8], [[5], [6]], True),
     ],
 )
-def test_each_restarted_node_explains_one_network_error(
-    errors_us: list[int], starts: list[list[int]], explained: bool
+def test_each_node_that_closed_connections_explains_one_network_error(
+    errors_us: list[int], closes: list[list[int]], explained: bool
 ) -> None:
-    assert _restarts_explain(errors_us, starts) is explained
+    assert _closes_explain(errors_us, closes) is explained
