@@ -29,8 +29,8 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS, ZOOKEEPER_BYTES, Capability
-from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
+from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, PEERS, ZOOKEEPER_BYTES, Capability
+from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.model.toxics import Stream, Toxic
 from pytest_kcontroller.runtime.nursery import Nursery
 
@@ -146,3 +146,18 @@ class OnZooKeeper(ToxicFault):
 
     def link_streams(self, on: Injection) -> list[LinkStream]:
         return zookeeper_streams(on, self.direction)
+
+
+@dataclass(frozen=True, kw_only=True)
+class OnClient(ToxicFault):
+    """The fault mode that affects the connections of all Kafka clients to the node."""
+
+    mode = "client"
+    claims = (NETWORK, PROCESS)
+    needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS,)
+
+    def link_streams(self, on: Injection) -> list[LinkStream]:
+        return peer_streams([], [(CLIENT, str(on.node))], self.direction, CLIENT_PLANE)
+
+    async def usable_links(self, on: Injection, pairs: list[Pair]) -> list[Pair]:
+        return await responsive_links(on, pairs)

@@ -14,7 +14,7 @@ from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._links import link_of
 from kcontroller_chaos.faults._probes import LinkProbe
-from kcontroller_chaos.faults._toxics import OnControl, OnData, OnZooKeeper, ToxicFault
+from kcontroller_chaos.faults._toxics import OnClient, OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.link_faults import TRANSFER_S, bandwidth_toxic, is_throttled, transfer_size, transfer_us
 from pytest_kcontroller.infra.timing import scaled
@@ -83,3 +83,8 @@ class BandwidthZooKeeper(Bandwidth, OnZooKeeper):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BandwidthData(Bandwidth, OnData):
     """Affects replication to and from the node. A follower that cannot keep up leaves the ISR."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BandwidthClient(Bandwidth, OnClient):
+    """Affects the connections of all Kafka clients to the broker."""

@@ -14,7 +14,7 @@ from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._links import link_of
 from kcontroller_chaos.faults._probes import LinkProbe
-from kcontroller_chaos.faults._toxics import OnControl, OnData, OnZooKeeper, ToxicFault
+from kcontroller_chaos.faults._toxics import OnClient, OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.infra.link_faults import min_delay_us
 from pytest_kcontroller.model.toxics import Stream, Toxic, slow_toxics
@@ -30,7 +30,7 @@ TRIPS_WITH_JITTER = 6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Latency(ToxicFault):
-    """Delays a node's traffic to and from other nodes or ZooKeeper. No data is lost."""
+    """Delays a node's traffic to and from other nodes, ZooKeeper or clients. No data is lost."""
 
     kind = "latency"
     example = """\
@@ -107,3 +107,8 @@ class LatencyZooKeeper(Latency, OnZooKeeper):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LatencyData(Latency, OnData):
     """Affects replication to and from the node. Produce requests with `acks=all` wait for the delayed followers."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LatencyClient(Latency, OnClient):
+    """Affects the connections of all Kafka clients to the broker. A request may be handled after its client timed out."""

@@ -1,14 +1,16 @@
 """The `reset` fault, which leaves a client unsure whether its request was handled.
 
 Evidence: a built-in node reports reconnecting in the same session, or the connection of another node's session closes.
-Between nodes, and for a node without a connection, an open probe connection on each link breaks.
+Between nodes, for clients, and for a node without a connection, an open probe connection on each link breaks.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Sequence
+from contextlib import closing
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults import Fault
@@ -27,7 +29,7 @@ from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, PEERS, REPORTS, ZOOKEEPER_BYTES
-from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
+from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import cpu_wait_s
 from pytest_kcontroller.model.cluster import Address
@@ -130,6 +132,46 @@ class ResetData(ResetControl):
     mode = "data"
     needs = (DATA_LINKS,)
     plane = DATA_PLANE
+
+
+class ResetClient(Reset):
+    """Resets the connections of all Kafka clients to the broker. In-flight requests and responses are lost."""
+
+    mode = "client"
+    claims = (NETWORK, PROCESS)
+    needs = (BROKERS,)
+
+    async def inject(self, on: Injection) -> None:
+        link = (CLIENT, str(on.node), CLIENT_PLANE)
+        route = on.cluster.route(*link)
+        probe: Stream | _Handshake | None = await _connect(*route)
+        if probe is None and on.node in on.cluster.all_running:
+            probe = await _Handshake.begin(*route)
+        on.kept += [] if probe is None else [probe]
+        await on.cluster.reset(*link)
+
+    async def observe(self, on: Injection) -> Evidence:
+        return await _wait_probes_closed(on)
+
+
+@dataclass(frozen=True, slots=True)
+class _Handshake:
+    """A probe connection that is still being opened, because another fault delays the link. A reset breaks it too."""
+
+    connecting: asyncio.Future[Stream]
+
+    @classmethod
+    async def begin(cls, transport: Transport, address: Address) -> Self:
+        connecting = asyncio.ensure_future(transport.connect(address))
+        await asyncio.tasks.sleep(0)  # lets it send the first packet
+        return cls(connecting)
+
+    async def read_exactly(self, count: int) -> bytes:
+        with closing(await self.connecting) as stream:
+            return await stream.read_exactly(count)
+
+    def close(self) -> None:
+        self.connecting.cancel()
 
 
 def _reports_state(event: Event, node: int, state: str) -> bool:

@@ -147,6 +147,13 @@ def test_loads_a_program(tmp_path: Path) -> None:
         (SYSTEM.replace("{zk}", "{python3}"), "unknown placeholder {python3}\n  -> did you mean `python`?"),
         (SYSTEM.replace("{zk}", "{peer}"), "unknown placeholder {peer}\n  -> did you mean `peers`?"),
         (SYSTEM + FAULT.replace("pause", "partition"), 'or use `mode = "zookeeper"` or another kind'),
+        *(
+            (
+                SYSTEM + FAULT.replace('"pause"', f'"{kind}"\nmode = "client"'),
+                f"the fault {kind}:client needs a feature that this program lacks: brokers",
+            )
+            for kind in ("bandwidth", "latency", "reset")
+        ),
         (SYSTEM + FAULT.replace("pause", "clock_jump"), "\n  -> use another kind"),
         (
             SYSTEM + FAULT.replace("at_s = 2", 'when = "epoch.changed"'),
