@@ -239,7 +239,8 @@ def test_explore_draws_every_fault_and_mode_of_the_simulator_and_every_admin_act
     campaign, catalogue = load_campaign(EXPLORE), load_catalogue(installed=False)
     classes = (fault for kind in catalogue.kinds.values() for fault in kind.classes)
     supported = {(fault.kind, fault.mode) for fault in classes if not set(fault.needs) & set(simulated().lacks)}
-    supported.remove(("partition", "client"))  # it tests clients, and a hunt looks for bugs in the nodes
+    for kind in ("bandwidth", "latency", "partition", "reset"):
+        supported.remove((kind, "client"))  # it tests clients, and a hunt looks for bugs in the nodes
     supported.remove(("produce_error", None))
     actions = [action for seed in range(1, 301) for action in build_schedule(campaign, seed).actions]
     drawn = {(action.kind, action.mode) for action in actions}
