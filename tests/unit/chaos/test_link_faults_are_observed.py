@@ -35,8 +35,9 @@ from pytest_kcontroller.wire.messages import APIS
 from pytest_kcontroller.wire.server import Service, serve
 
 BUILTIN = [fault_class for kind in load_catalogue(installed=False).kinds.values() for fault_class in kind.classes]
-LINKS = [fault_class for fault_class in BUILTIN if issubclass(fault_class, ToxicFault) and fault_class.mode != "data"]
-"""The mode `data` has the same parameters and probes as `control`."""
+LIKE_CONTROL = ("data", "client")
+"""These modes have the same parameters and probes as `control`."""
+LINKS = [fault for fault in BUILTIN if issubclass(fault, ToxicFault) and fault.mode not in LIKE_CONTROL]
 AT = Placement(nodes=2, session_timeout_ms=6000)
 PORT = 9092
 RESPONSE_BYTES: Mapping[bytes, int] = {b"srvr": 200, b"envi": 5_900, b"mntr": 16_500}
