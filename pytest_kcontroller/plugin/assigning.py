@@ -33,6 +33,28 @@ class Assigned:
     """The recorded failure of the chosen strategy, if the fallback placed the replicas."""
 
 
+@dataclass(frozen=True, slots=True)
+class _Placed:
+    """`replicas` is the validated form of what the strategy `returned`."""
+
+    replicas: dict[int, tuple[int, ...]]
+    returned: object
+
+
+@dataclass(frozen=True, slots=True)
+class _Rejected:
+    """`allows_results` has the situations of what the strategy's `allows` returned."""
+
+    error: AssignmentError
+    allows_results: set[str]
+
+
+@dataclass(frozen=True, slots=True)
+class _Failed:
+    why: str
+    traceback: str = ""
+
+
 class Assigner:
     """Runs an assignment strategy, which may come from a plugin.
 
@@ -67,16 +89,33 @@ class Assigner:
         """
         check_request(request)
         strategy = self._strategy
-        is_fallback = type(strategy) is type(self._fallback)
-        judge = None if is_fallback else self._judge
+        judge = None if self._is_fallback(strategy) else self._judge
+        outcome = self._call(strategy, request)
+
+        if isinstance(outcome, _Rejected):
+            outcome.error.by = strategy.name
+            if judge is None:
+                raise outcome.error
+            return Assigned(self._place_rejected(request, outcome, judge, default), strategy.name)
+
+        if judge is not None:
+            self.record(judge.called(request))
+        if isinstance(outcome, _Failed):
+            return self._fall_back(request, outcome, strategy.name)
+        if judge is not None:
+            self._record_all(judge.placed(request, outcome.replicas, outcome.returned, self._limit_s))
+        return Assigned(outcome.replicas, strategy.name)
+
+    def _is_fallback(self, strategy: AssignmentStrategy) -> bool:
+        return type(strategy) is type(self._fallback)
+
+    def _call(self, strategy: AssignmentStrategy, request: AssignmentRequest) -> _Placed | _Rejected | _Failed:
+        """Returns how the call ended. A call of the fallback is neither recorded nor timed."""
+        is_fallback = self._is_fallback(strategy)
         given = copy_request(request)
-        replicas: dict[int, tuple[int, ...]] = {}
-        returned: object = None
-        problem = None
-        traceback = ""
         allows_results: set[str] = set()
 
-        def call_strategy() -> tuple[dict[int, tuple[int, ...]], object, str | None]:
+        def call_strategy() -> _Placed | _Failed:
             with collecting_allows(allows_results):
                 return self._assign_and_validate(strategy, given, request)
 
@@ -84,53 +123,51 @@ class Assigner:
             self.record(StrategyCalled(plugin=strategy.name, topic=request.topic))
         try:
             if is_fallback:
-                replicas, returned, problem = self._assign_and_validate(self._fallback, given, request)
-            else:
-                replicas, returned, problem = call_with_timeout(self._limit_s, call_strategy)
-        except AssignmentError as rejection:
-            rejection.by = strategy.name
-            if judge is None:
-                raise
-            situations = [REJECTED, *sorted(allows_results)]
-            breaches = list(judge.rejected(request, rejection))
-            if default is None or breaches:
-                self._record_all([judge.called(request, situations), *breaches])
-                raise
-            self.record(judge.called(request, [*situations, PLACED_BY_DEFAULT]))
-            replicas, _, _ = self._assign_and_validate(default, copy_request(request), request)
-            return Assigned(replicas, strategy.name)
+                return self._assign_and_validate(self._fallback, given, request)
+            return call_with_timeout(self._limit_s, call_strategy)
+        except AssignmentError as error:
+            return _Rejected(error, allows_results)
         except CallTimeoutError as timeout:
-            problem = f"{timeout}; the strategy is disabled"
             self._strategy = self._fallback
-            traceback = timeout.stack
+            return _Failed(f"{timeout}; the strategy is disabled", timeout.stack)
         except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
-            problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
-            traceback = format_traceback(error)
-        if judge is not None:
-            self.record(judge.called(request))
-        if problem is None:
-            if judge is not None:
-                self._record_all(judge.placed(request, replicas, returned, self._limit_s))
-            return Assigned(replicas, strategy.name)
+            why = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
+            return _Failed(why, format_traceback(error))
 
-        # The failure is recorded first, because the fallback or the write of the topic may still raise.
-        failure = StrategyBadAnswer(
-            plugin=strategy.name, topic=request.topic, why=problem, traceback=traceback, input=encode_request(request)
+    def _place_rejected(
+        self, request: AssignmentRequest, rejected: _Rejected, judge: PlacementJudge, default: AssignmentStrategy | None
+    ) -> dict[int, tuple[int, ...]]:
+        """Raises the strategy's error if there is no default, or if the rejection breaks a rule."""
+        situations = [REJECTED, *sorted(rejected.allows_results)]
+        breaches = list(judge.rejected(request, rejected.error))
+        if default is None or breaches:
+            self._record_all([judge.called(request, situations), *breaches])
+            raise rejected.error
+        self.record(judge.called(request, [*situations, PLACED_BY_DEFAULT]))
+        return self._place_with(default, request)
+
+    def _fall_back(self, request: AssignmentRequest, failed: _Failed, name: str) -> Assigned:
+        """Records the failure first, because the fallback or the write of the topic may still raise."""
+        bad_answer = StrategyBadAnswer(
+            plugin=name, topic=request.topic, why=failed.why, traceback=failed.traceback, input=encode_request(request)
         )
-        self.record(failure)
-        replicas, _, _ = self._assign_and_validate(self._fallback, copy_request(request), request)
-        return Assigned(replicas, strategy.name, failure)
+        self.record(bad_answer)
+        return Assigned(self._place_with(self._fallback, request), name, bad_answer)
+
+    def _place_with(self, builtin: AssignmentStrategy, request: AssignmentRequest) -> dict[int, tuple[int, ...]]:
+        outcome = self._assign_and_validate(builtin, copy_request(request), request)
+        return outcome.replicas if isinstance(outcome, _Placed) else {}
+
+    def _assign_and_validate(
+        self, strategy: AssignmentStrategy, given: AssignmentRequest, request: AssignmentRequest
+    ) -> _Placed | _Failed:
+        """The strategy gets the copy `given`, so it cannot alter the check."""
+        returned = strategy.assign(given, self._draw)
+        result = plain_placement(returned)
+        if (problem := rejection_reason(result, request)) is not None:
+            return _Failed(problem)
+        return _Placed(dict(sorted(result.items())), returned)
 
     def _record_all(self, events: Iterable[HistoryEvent]) -> None:
         for event in events:
             self.record(event)
-
-    def _assign_and_validate(
-        self, strategy: AssignmentStrategy, given: AssignmentRequest, request: AssignmentRequest
-    ) -> tuple[dict[int, tuple[int, ...]], object, str | None]:
-        """Returns (replicas, raw result, error). The strategy gets the copy `given`, so it cannot alter the check."""
-        returned = strategy.assign(given, self._draw)
-        result = plain_placement(returned)
-        if (problem := rejection_reason(result, request)) is not None:
-            return {}, returned, problem
-        return dict(sorted(result.items())), returned, None
