@@ -1,7 +1,7 @@
 """Runs a schedule on a cluster.
 
 The run:
-    run                the entry point: runs one seed into a run directory, and evaluates it
+    run                the entry point: assembles one seed's run, runs it into a run directory, and evaluates it
     choices            applying a run's selectors and strategy to those of its campaign
     named              the plugins, invariants and limits that the user named
     engine             running the schedule, and recording the history

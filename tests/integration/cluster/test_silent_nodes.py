@@ -11,7 +11,7 @@ from kcontroller_chaos.backends.sim import SimRun
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.runner.run import run_schedule
+from kcontroller_chaos.runner.engine import Engine
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, PEERS
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
@@ -114,7 +114,8 @@ def test_records_that_the_controller_did_not_know_all_nodes_before_the_first_top
     campaign = load_campaign(file)
 
     async def work(run: Run) -> None:
-        await run_schedule(run, build_schedule(campaign, 1), None, campaign.duration_s)
+        engine = Engine(run.cluster, run.feed(), run.clock, run.record, duration_s=campaign.duration_s)
+        await engine.run(build_schedule(campaign, 1))
 
     with Scheduler() as scheduler, unscaled():
         loop = scheduler.process("engine")
@@ -131,7 +132,8 @@ def test_faults_are_injected_and_observed_without_node_reports(tmp_path: Path) -
     converged: list[bool] = []
 
     async def work(run: Run) -> None:
-        await run_schedule(run, build_schedule(campaign, 1), None, campaign.duration_s)
+        engine = Engine(run.cluster, run.feed(), run.clock, run.record, duration_s=campaign.duration_s)
+        await engine.run(build_schedule(campaign, 1))
         await run.cluster.wait_until_converged(timeout_s=10)
         converged.append(True)
 
