@@ -16,9 +16,9 @@ from tests.tools.site_parts import with_site_parts
 
 FIXTURES = "pytest_kcontroller.fixtures."
 HARNESS_ONLY = {
-    "Chaos": "reset_rng fault_keeping_down check_observed close",
+    "Chaos": "reset_rng close",
     "ClusterHandle": "leaks begin_test heal_faults check_zookeeper close",
-    "InjectedFault": "inject check_observed keeps_nodes_down",
+    "InjectedFault": "inject check_observed keeps_nodes_down lasts awaits_healing",
     "KCluster": "begin_test",
     "KStub": "where",
     "KStubBrokers": "session_ids close",

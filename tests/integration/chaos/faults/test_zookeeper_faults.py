@@ -122,7 +122,6 @@ def test_fault_without_effect_is_not_observed(
     injected = chaos.inject(fault.kind)
     with pytest.raises(EnvironmentFailure, match=rf"the fault {fault.kind}-\d was not observed: no evidence within"):
         injected.heal()
-    chaos._faults.clear()  # otherwise teardown raises the same failure again
 
 
 @pytest.mark.slow

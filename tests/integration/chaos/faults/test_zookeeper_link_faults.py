@@ -77,7 +77,6 @@ def test_a_fault_without_effect_is_not_observed(kcluster_module, chaos, monkeypa
     with pytest.raises(EnvironmentFailure, match="was not observed: no evidence within") as raised:
         injected.heal()
     assert ("try a longer `lag_ms`" in str(raised.value)) == (fault is LaggingFollower)
-    chaos._faults.clear()  # otherwise teardown raises the same failure again
 
 
 def test_a_server_that_rejoins_early_is_reported(kcluster_module, chaos):
