@@ -289,6 +289,8 @@ class RealCluster(BaseCluster):
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         link = (source, target, plane)
+        if await self._put_back_kept(link, toxic):
+            return
         if self.replication_holds.defer(link, toxic, present=False):
             return
         self.on_toxic(link, toxic, False)

@@ -183,6 +183,8 @@ class SimCluster(BaseCluster):
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         link = (source, target, plane)
+        if await self._put_back_kept(link, toxic):
+            return
         if self.replication_holds.defer(link, toxic, present=False):
             return
         self.on_toxic(link, toxic, False)
