@@ -1,4 +1,4 @@
-"""What is written by the code and kept in the repository: schemas, tables and pages of the docs, wire messages.
+"""What is written by the code and kept in the repository: schemas, tables and pages of the docs, wire messages, event types.
 
 `make generated` writes all of it; tests/meta/test_generated_files.py fails when a file is not what the code would write now.
 A whole file is text from a function; a part of a page stands between two comments:
@@ -31,6 +31,7 @@ from pytest_kcontroller.wire.messages import APIS, ApiKey
 from tests.tools import (
     campaign_reference,
     controller_tables,
+    event_types,
     fault_table,
     fidelity_tables,
     reference_tables,
@@ -116,6 +117,7 @@ def _served_versions() -> str:
 
 
 FILES = (
+    Generated("chaos/kcontroller_chaos/history/typed.pyi", event_types.stub),
     Generated("chaos/kcontroller_chaos/campaign/campaign.schema.json", _campaign_schema),
     Generated("docs/campaign.schema.json", _campaign_schema),
     Generated("reports/kcontroller_reports/summary.schema.json", _summary_schema),

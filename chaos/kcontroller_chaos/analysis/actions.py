@@ -19,13 +19,13 @@ from kcontroller_chaos.effects import (
     Pause,
     SessionEnd,
 )
-from kcontroller_chaos.history.read import Event
+from kcontroller_chaos.history.typed import TestActionLine
 
 
 class Action(NamedTuple):
     """One effect of a test action. An action between two nodes has one for each link, because each can heal alone."""
 
-    event: Event
+    event: TestActionLine
     nodes: tuple[int, ...]
     effect: Effect
     end_us: int
@@ -39,7 +39,7 @@ class _Link(NamedTuple):
     target: str
 
 
-def disruptive_actions(calls: Sequence[Event]) -> Iterator[Action]:
+def disruptive_actions(calls: Sequence[TestActionLine]) -> Iterator[Action]:
     for at, call in enumerate(calls, start=1):
         if call["action"] in ("net.cut", "net.slow", "net.reset"):
             if call["options"].get("ms") != "0":
@@ -51,14 +51,14 @@ def disruptive_actions(calls: Sequence[Event]) -> Iterator[Action]:
             yield Action(call, (node,), effect, end_us)
 
 
-def _next_action_us(calls: Sequence[Event], actions: Sequence[str], targets: Sequence[str]) -> int:
+def _next_action_us(calls: Sequence[TestActionLine], actions: Sequence[str], targets: Sequence[str]) -> int:
     for call in calls:
         if call["action"] in actions and call["targets"] == targets:
             return int(call["t_us"])
     return FOREVER
 
 
-def _on_node(call: Event) -> tuple[Effect, tuple[str, ...]] | None:
+def _on_node(call: TestActionLine) -> tuple[Effect, tuple[str, ...]] | None:
     """Returns the effect, and the actions on the same node that end it. Without any, it is over at once."""
     match call["action"]:
         case "pause":
@@ -73,7 +73,7 @@ def _on_node(call: Event) -> tuple[Effect, tuple[str, ...]] | None:
             return None
 
 
-def _links(call: Event) -> list[_Link]:
+def _links(call: TestActionLine) -> list[_Link]:
     source, target = call["targets"]
     for outside in (ZOOKEEPER, CLIENT):
         if outside in (source, target):
@@ -87,7 +87,7 @@ def _links(call: Event) -> list[_Link]:
     return [_Link(plane, *pair) for plane in planes for pair in pairs]
 
 
-def _on_link(call: Event, link: _Link, later: Sequence[Event]) -> Action:
+def _on_link(call: TestActionLine, link: _Link, later: Sequence[TestActionLine]) -> Action:
     peer = int(link.target) if link.target.isdigit() else -1
     nodes = (int(link.source),)
     end_us = next((event["t_us"] for event in later if _ends(event, call, link)), FOREVER)
@@ -99,7 +99,7 @@ def _on_link(call: Event, link: _Link, later: Sequence[Event]) -> Action:
     return Action(call, nodes, LinkDelay(link=link.plane, peer=peer, connections="outbound", delay_ms=delay_ms), end_us)
 
 
-def _ends(later: Event, call: Event, link: _Link) -> bool:
+def _ends(later: TestActionLine, call: TestActionLine, link: _Link) -> bool:
     """Whether `later` heals the link, or replaces the delay that `call` gave it."""
     if later["action"] == call["action"] == "net.slow":
         return link in _links(later)

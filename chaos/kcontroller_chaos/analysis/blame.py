@@ -71,8 +71,8 @@ def _onset(history: History, kind: str, violation: Violation) -> Span | None:
     if span := violation.onset or violation.span:
         return span
     t_us = (violation.witness or {}).get("t_us")
-    if t_us is None:
-        t_us = facts_of(history).txns.get(_zxid(violation), {}).get("t_us")
+    if t_us is None and (txn := facts_of(history).txns.get(_zxid(violation))):
+        t_us = txn["t_us"]
     if t_us is not None:
         return t_us, t_us
     return None if kind == SAFETY else (FOREVER - 1, FOREVER)

@@ -6,6 +6,8 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from kcontroller_chaos.history.read import Event
+from kcontroller_chaos.history.typed import PluginChosenLine
 from pytest_kcontroller import shell
 from pytest_kcontroller.model.text import json_or_none, printable_lines
 from pytest_kcontroller.plugin.child_processes import shell_command
@@ -27,7 +29,7 @@ _HINTS = {
 """By the type of an exception. A witness contains no hint, so a failure is the same on every backend."""
 
 
-def call_witness(failure: Mapping[str, Any], choices: Iterable[Mapping[str, Any]]) -> dict[str, Any]:
+def call_witness(failure: Event, choices: Iterable[PluginChosenLine | Event]) -> dict[str, Any]:
     """Returns the part of a witness for a `bad-answer`, `breach` or `rule-failed` event, given the `plugin.chosen` events.
 
     It is empty if the event has no input, as before schema 9.
@@ -37,13 +39,13 @@ def call_witness(failure: Mapping[str, Any], choices: Iterable[Mapping[str, Any]
     call = {"traceback": failure.get("traceback", ""), "input": failure["input"]}
     for choice in choices:
         if choice["reason"] is not None and choice["reason"] == failure.get("reason"):
-            call["command"] = _run_selector_command(choice, failure["input"])
+            call["command"] = _run_selector_command(choice, choice["reason"], failure["input"])
             call["module"] = choice.get("module", "")
     return {WITNESS_KEY: call}
 
 
-def _run_selector_command(choice: Mapping[str, Any], view: str) -> str:
-    command = ["kcontroller", "run-selector", choice["plugin"], view, "--reason", choice["reason"]]
+def _run_selector_command(choice: PluginChosenLine | Event, reason: str, view: str) -> str:
+    command = ["kcontroller", "run-selector", choice["plugin"], view, "--reason", reason]
     if choice.get("module"):
         command += ["--plugin", choice["module"]]
     table = json_or_none(choice.get("choice", ""))

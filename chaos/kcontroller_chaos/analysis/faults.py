@@ -29,6 +29,7 @@ from kcontroller_chaos.effects import (
     decode_effect,
 )
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.typed import FaultAskedLine
 from pytest_kcontroller.model.history import (
     FaultApplied,
     FaultAsked,
@@ -265,7 +266,7 @@ def _as_observed(effects: Sequence[Effect], evidence: Mapping[str, Any]) -> Iter
             yield LinkReset(link=ZOOKEEPER)
 
 
-def _effects(request: Event) -> Sequence[Effect] | None:
+def _effects(request: FaultAskedLine | Event) -> Sequence[Effect] | None:
     """Returns the effects of a requested fault, or None if they are unknown.
 
     Runs before schema 5 store no effects. Their built-in faults get those that they declare today.

@@ -11,7 +11,8 @@ from kcontroller_chaos.analysis.health.servers import exposure, is_ensemble
 from kcontroller_chaos.analysis.intervals import end_us
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.effects import ZooKeeperDown, ZooKeeperLag
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import SessionMovedLine
 from pytest_kcontroller.infra.zookeeper.ports import lag_risks_expiry
 from pytest_kcontroller.model.history import ProcessExited, SessionMoved
 
@@ -98,7 +99,7 @@ def _entry(history: History, fault: FaultPeriod, server: int) -> ServerReach:
     )
 
 
-def _connections(history: History, fault: FaultPeriod) -> list[Event]:
+def _connections(history: History, fault: FaultPeriod) -> list[SessionMovedLine]:
     """Returns the moves to a server that were in force when the fault began, and then those during the fault."""
     # A lag starts when it is applied. Until then, its node may still be leaving the leader.
     start_us = fault.applied_us if fault.has(ZooKeeperLag) else fault.asked_us

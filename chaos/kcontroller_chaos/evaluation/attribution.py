@@ -19,7 +19,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.analysis.subjects import Subject, subjects_of
 from kcontroller_chaos.analysis.violations import Violation, as_violation
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.plugin.precedence import is_builtin
@@ -194,7 +194,7 @@ def _findings(history: History, invariant: Invariant, entry: InvariantEntry) -> 
         zxid = witness.get("zxid")
         if isinstance(zxid, str):
             zxid = int(zxid, 16)
-        txn = {} if zxid is None else facts_of(history).txns.get(zxid, {})
+        txn: Event = {} if zxid is None else facts_of(history).txns.get(zxid, {})
         start_us = witness.get("t_us") or txn.get("t_us", 0)
         subjects = subjects_of(violation, from_text=by_user)
         choices = causes_of(history, invariant.name, invariant.kind, violation, by_user=by_user)

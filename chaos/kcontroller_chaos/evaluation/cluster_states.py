@@ -39,7 +39,7 @@ def fault_states(
     """
     applied = {(fault.id, fault.node) for fault in faults if fault.applied_us is not None}
     changes = deque(facts_of(history).changes)
-    exits = deque(history.of(ProcessExited))
+    exits = deque[Event](history.of(ProcessExited))
     placement = Placement(history.controllers)
     result: dict[FaultKey, list[str]] = {}
     for request in history.of(FaultAsked):

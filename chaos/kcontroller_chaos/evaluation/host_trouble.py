@@ -16,7 +16,8 @@ from kcontroller_chaos.analysis.intervals import FOREVER, end_us, seconds
 from kcontroller_chaos.analysis.server_faults import lag_may_expire
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, FINAL_WAIT_US, HARMFUL_STALL_SHARE
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome, nodes_of_sessions
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import ProcessExitedLine, ZkTxnLine
 from pytest_kcontroller.model.history import HostDiskFull, HostOverload, HostStalled, ProcessExited, RunEnded
 
 _DATED = {"due_us", "from_us", "status"}
@@ -90,13 +91,13 @@ def _harmful_stalls(history: History, ended_us: int) -> Iterator[Trouble]:
         if stalled_us < HARMFUL_STALL_SHARE * timeout_us or _caused(history, node, loss, timeout_us):
             continue
 
-        session = loss.get("session")
+        session = loss["session"] if loss["kind"] == "zk.txn" else None
         what = f"ZooKeeper expired {session}, which no fault targeted" if session else f"node {node} exited"
         since_us = min(stall.start_us for stall in time.slowdowns if stall.end_us > from_us)
         yield Trouble(since_us, f"the host was overloaded: it stalled for {seconds(stalled_us)}, and {what}", session)
 
 
-def _losses(history: History) -> Iterator[tuple[int, Event]]:
+def _losses(history: History) -> Iterator[tuple[int, ZkTxnLine | ProcessExitedLine]]:
     """Yields each expiry of a node's session, then each exit, with the node."""
     nodes = nodes_of_sessions(history)
     for txn in history.txns:
@@ -107,9 +108,9 @@ def _losses(history: History) -> Iterator[tuple[int, Event]]:
         yield event["node"], event
 
 
-def _caused(history: History, node: int, loss: Event, timeout_us: int) -> bool:
+def _caused(history: History, node: int, loss: ZkTxnLine | ProcessExitedLine, timeout_us: int) -> bool:
     """Whether the run itself accounts for an exit or an expiry. An expiry after an exit is judged with that exit."""
-    if loss["kind"] == ProcessExited.kind:
+    if loss["kind"] == "process.exited":
         return bool(exit_cause(history, loss))
 
     recent = [fault for fault in fault_periods(history) if fault.reaches(loss["t_us"], timeout_us)]

@@ -236,7 +236,7 @@ def _effects(history: History, faults: Sequence[FaultRecord], closes: Mapping[st
         injected_us = _effect_us(fault) if zxid is None else fault.begun_us
         yield _Effect(int(request["zxid"]), after=True, request_seq=seq, t_us=injected_us, fault=key)
 
-        caused = [txns[zxid]] if isinstance(zxid, int) and zxid in txns else []
+        caused: list[Event] = [txns[zxid]] if isinstance(zxid, int) and zxid in txns else []
         for session, txn in closes.items():
             active = fault.healed_us is not None and txn["t_us"] <= fault.healed_us
             if session in request["sessions"] or (active and nodes.get(session) in request.get("nodes", ())):

@@ -162,7 +162,7 @@ def _claim_events(history: History, witness: Witness) -> list[Event]:
         return []
 
     starts = [(claim.get("node"), claim.get("from_us")) for claim in claims]
-    events = []
+    events: list[Event] = []
     for event in history.of(ProgramSaid):
         said_us = event["t_us"] if event.get("at_us") is None else event["at_us"]
         if (event["node"], said_us) in starts and "leads" in event["said"]:
@@ -174,7 +174,7 @@ def _fault_events(history: History, witness: Witness) -> list[Event]:
     """Returns the injection of the fault that a witness of lost records names."""
     if "fault_us" not in witness:
         return []
-    events = [event for event in history.of(FaultApplied) if event["fault"] == witness.get("fault")]
+    events: list[Event] = [event for event in history.of(FaultApplied) if event["fault"] == witness.get("fault")]
     return sorted(events, key=lambda event: abs(event["t_us"] - witness["fault_us"]))[:1]
 
 

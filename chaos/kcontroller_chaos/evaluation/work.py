@@ -10,7 +10,7 @@ from kcontroller_chaos.analysis.clients.completed import Completed
 from kcontroller_chaos.analysis.tolerances import ORDINARY_OFFLINE_US
 from kcontroller_chaos.evaluation.documents import Outages, Work
 from kcontroller_chaos.evaluation.placement import Placement, replay
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import RunStarted
 
 
@@ -18,7 +18,7 @@ def completed_work(history: History) -> Work:
     """The short-lived topics of `admin_client` are left out."""
     completed = _completed(history)
     temporary = completed.admin_topics
-    tree = history.tree or {}
+    tree: Event = history.tree or {}
     partitions = [partition for partition in tree.get("partitions", ()) if partition["topic"] not in temporary]
     moving = {
         f"{partition['topic']}-{partition['partition']}"

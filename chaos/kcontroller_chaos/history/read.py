@@ -16,6 +16,7 @@ from kcontroller_chaos.history.lines import KnownLines, as_line, read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn
 from kcontroller_chaos.history.txn_cache import TxnCache
+from kcontroller_chaos.history.typed import ZkTreeLine, ZkTxnLine, returns_lines, yields_rows
 from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
 from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, ZkTree
 from pytest_kcontroller.model.history.event import HistoryEvent, rows
@@ -55,8 +56,12 @@ class History:
         """
         return iter(self.operation_source)
 
+    @returns_lines
     def of(self, *kinds: Kind) -> tuple[Event, ...]:
-        """Returns the events of these kinds, given as names or as event classes."""
+        """Returns the events of these kinds, given as names or as event classes.
+
+        If the only argument is a class, type checkers know the events' fields.
+        """
         names = tuple([kind if isinstance(kind, str) else kind.kind for kind in kinds])
         if (found := self._selections.get(names)) is None:
             positions = sorted(at for name in dict.fromkeys(names) for at in self._positions.get(name, ()))
@@ -67,6 +72,7 @@ class History:
         """Returns a deep copy for plugin code, which might modify an event with `event["isr"].sort()` or the like."""
         return replace(self, events=pickle.loads(pickle.dumps(self.events)))  # many times faster than deepcopy
 
+    @yields_rows
     def rows(self, *kinds: Kind) -> Iterator[Event]:
         """Like `of`, but yields one row per partition for a batch event such as `leader.elected`."""
         for event in self.of(*kinds):
@@ -86,12 +92,12 @@ class History:
         return {}
 
     @cached_property
-    def txns(self) -> tuple[Event, ...]:
+    def txns(self) -> tuple[ZkTxnLine, ...]:
         """ZooKeeper's transactions in zxid order."""
         return tuple(sorted(self.of(ZkTxn), key=lambda event: int(event["zxid"])))
 
     @property
-    def tree(self) -> Event | None:
+    def tree(self) -> ZkTreeLine | None:
         """The `zk.tree` event with ZooKeeper's final state, or None if the run did not finish."""
         return next(reversed(self.of(ZkTree)), None)
 

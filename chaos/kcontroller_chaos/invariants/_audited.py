@@ -10,7 +10,8 @@ from typing import Any
 from kcontroller_chaos.analysis.judge import VIOLATED, Ruling, count
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import ObligationCounts, Verdict
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import RunAuditedLine
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import RunAudited, RunTiming
 
@@ -43,7 +44,7 @@ class AuditedInvariant(Invariant):
         verdict = verdict.except_for(self.unchecked(history, result))
         return replace(verdict, obligations=_counts(result, rulings))
 
-    def unchecked(self, history: History, result: Event) -> Sequence[str]:
+    def unchecked(self, history: History, result: RunAuditedLine) -> Sequence[str]:
         """Returns what the verdict does not cover. `result` is the invariant's `run.audited` event."""
         return list(result.get("unchecked", ()))
 
@@ -58,7 +59,7 @@ class AuditedInvariant(Invariant):
         return Violation(checks=checks, seen=finding["seen"], where=where, witness=witness, aspect=finding["rule"])
 
 
-def _counts(result: Event, rulings: Sequence[Ruling]) -> ObligationCounts:
+def _counts(result: RunAuditedLine, rulings: Sequence[Ruling]) -> ObligationCounts:
     """Adds the rulings that the auditor obtained itself. Every other step that it checked is met."""
     counts = count(rulings)
     earlier = result.get("obligations") or count([])

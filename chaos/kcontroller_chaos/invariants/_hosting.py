@@ -79,7 +79,9 @@ def with_failed_log_dirs(history: History) -> dict[int, list[str]]:
 
 def silent_nodes(history: History) -> list[str]:
     """Describes the built-in nodes that were running and registered at the end, but did not report their state."""
-    tree = history.tree or {"brokers": (), "t_us": 0}
+    tree = history.tree
+    if tree is None:
+        return []
     changes = (event for event in history.of(NodeStarted, ProcessExited) if event["t_us"] <= tree["t_us"])
     running = {event["node"]: event["kind"] == NodeStarted.kind for event in changes}
     silent = (node for node in tree["brokers"] if running.get(node) and node not in history.statuses)

@@ -10,14 +10,15 @@ from kcontroller_chaos.analysis.judge import UNDECIDED, VIOLATED, Obligation, Ru
 from kcontroller_chaos.audit.auditor import is_excusable
 from kcontroller_chaos.audit.configs import PROPAGATION_US
 from kcontroller_chaos.audit.leader.report import NEEDS_CONTROLLER, NEEDS_PROCESS
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import RunAuditedLine
 from kcontroller_chaos.invariants._audited import AuditedInvariant, Finding
 from pytest_kcontroller.model.history import NodeStopping, RunTiming
 from pytest_kcontroller.model.wording import inflect
 
 
 class LeaderInvariant(AuditedInvariant):
-    def unchecked(self, history: History, result: Event) -> Sequence[str]:
+    def unchecked(self, history: History, result: RunAuditedLine) -> Sequence[str]:
         unchecked = list(super().unchecked(history, result))
         if history.of(RunTiming):
             return unchecked

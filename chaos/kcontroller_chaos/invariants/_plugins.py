@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.breaches import (
+    Breach,
     by_rule,
     describe_call,
     describe_rule,
@@ -17,7 +18,8 @@ from kcontroller_chaos.analysis.breaches import (
 from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import PluginBreachLine, PluginChosenLine
 from pytest_kcontroller.model.history import (
     PluginBreach,
     PluginChosen,
@@ -69,14 +71,16 @@ def verdict_on_results(
     return replace(Verdict.unknown(seen), checks=checks, witness=call_witness(first, choices) or None)
 
 
-def _breach_violations(breaches: Sequence[Event], choices: Sequence[Event], checks: int) -> Iterator[Violation]:
+def _breach_violations(
+    breaches: Sequence[PluginBreachLine], choices: Sequence[PluginChosenLine], checks: int
+) -> Iterator[Violation]:
     """Yields the first breach of each rule on each partition."""
     groups = by_rule(breaches)
     for (reason, rule), group in groups.items():
         summary = describe_rule(group)
         if rule in POLICIES and (own := groups.get((reason, OWN_RULE))):  # no waiver would cover this
             summary += f", and also its own rule ({own[0]['why']})"
-        firsts: dict[str, Event] = {}
+        firsts: dict[str, Breach] = {}
         for breach in group:
             firsts.setdefault(subject_of(breach), breach)
         for subject, breach in firsts.items():

@@ -27,7 +27,8 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import RunRecoveryLine
 from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
@@ -105,7 +106,7 @@ def _not_at_rest(history: History, zxid: int) -> Violation:
     return Violation(checks=1, seen=seen, where=f"zxid {zxid:#x}", witness={"zxid": hex(zxid)}, aspect="restless")
 
 
-def _unfinished(history: History, recovery: Event) -> Iterator[_Problem]:
+def _unfinished(history: History, recovery: RunRecoveryLine) -> Iterator[_Problem]:
     """Yields the work that was still awaited. A wrong ISR concerns the leader and the replicas out of sync."""
     partitions = history.tree["partitions"] if history.tree else ()
     by_name = {f"{partition['topic']}-{partition['partition']}": partition for partition in partitions}
@@ -142,7 +143,7 @@ def _wrong_replica_lists(history: History) -> Iterator[_Problem]:
             yield _Problem(name, why, (node,), "replica-list")
 
 
-def _left_on_disk(history: History, recovery: Event) -> Iterator[_Problem]:
+def _left_on_disk(history: History, recovery: RunRecoveryLine) -> Iterator[_Problem]:
     """Finds the replicas that a broker still stores, a checkpoint after it confirmed their deletion."""
     model = health(history)
     replayed = timelines(history)

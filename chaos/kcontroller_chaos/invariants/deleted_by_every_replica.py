@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.typed import ReplicasDeletedLine, TopicDeletionCompleteLine
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import ReplicasDeleted, TopicDeletionComplete
 
@@ -39,11 +40,11 @@ class DeletedByEveryReplica(Invariant):
         return Verdict.of(checks)
 
 
-def _partitions(event: Event) -> list[str]:
+def _partitions(event: ReplicasDeletedLine | Event) -> list[str]:
     return [f"{topic}-{number}" for topic, columns in event["topics"].items() for number in columns["partition"]]
 
 
-def _violated(checks: int, event: Event, name: str, missing: list[int]) -> Verdict:
+def _violated(checks: int, event: TopicDeletionCompleteLine | Event, name: str, missing: list[int]) -> Verdict:
     writer = event["writer"]
     topic = name.rpartition("-")[0]
     seen = f"{writer} completed the deletion of {topic} before brokers {missing} confirmed deleting {name}"

@@ -16,7 +16,8 @@ from kcontroller_chaos.analysis.facts.changes import MarkerChange
 from kcontroller_chaos.analysis.facts.replay import Facts, facts_of
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import ZkTreeLine
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path
@@ -48,7 +49,7 @@ class DeletedTopicsAreGone(Invariant):
         return first_of(found, checks).except_for(f"the config of {topic}, {why}" for topic in abandoned)
 
 
-def _undeleted(tree: Event) -> dict[str, str]:
+def _undeleted(tree: ZkTreeLine) -> dict[str, str]:
     brokers = {topic: set[int]() for topic in tree["deleting"]}
     for state in tree["partitions"]:
         if state["topic"] in brokers:
@@ -85,7 +86,7 @@ def _abandoned(facts: Facts, deleted: Mapping[str, int]) -> list[str]:
     return [topic for topic, zxid in deleted.items() if topic in withdrawn and max(facts.epochs, default=0) > zxid]
 
 
-def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]) -> dict[str, str]:
+def _leftover_replicas(history: History, tree: ZkTreeLine, deleted: Mapping[str, int]) -> dict[str, str]:
     """Finds hosted replicas. Those that a reassignment had removed are exempt, because no deletion waits for them."""
     existing = {state["topic"] for state in tree["partitions"]}
     topics = {

@@ -26,8 +26,10 @@ class DeposedResignInTime(DeadlineInvariant):
         resigned = {(event["writer"], event["epoch"]): event["t_us"] for event in history.of(ControllerResigned)}
         elections = {(event["session"], event["epoch"]): event for event in history.of(ControllerElected)}
         for term in model.terms:
+            if term.node is None or term.epoch is None or term.end_us == FOREVER:
+                continue
             election = elections.get((term.session, term.epoch))
-            if term.node is None or term.end_us == FOREVER or election is None:
+            if election is None:
                 continue
 
             writer = election["writer"]

@@ -20,9 +20,9 @@ class FailedReplicasTakeNoRole(Invariant):
 
     def check(self, history: History) -> Verdict:
         failed: dict[tuple[str, str], int] = {}
-        for event in history.of(BrokerLogDirOffline):
-            for name in event["partitions"]:
-                failed.setdefault((str(event["writer"]), str(name)), int(event["seq"]))
+        for offline in history.of(BrokerLogDirOffline):
+            for name in offline["partitions"]:
+                failed.setdefault((offline["writer"], name), offline["seq"])
         if not failed:
             return Verdict.of(0)
         for event in history.rows(BrokerBecomeLeader, BrokerBecomeFollower):

@@ -15,7 +15,8 @@ from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
 from kcontroller_chaos.analysis.judge import Obligation, is_prompt
 from kcontroller_chaos.checking import LIVENESS, node_of
 from kcontroller_chaos.history.memo import memo_of
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import BrokerMetadataLine
 from kcontroller_chaos.invariants._lag import NEVER, Step, lags
 from kcontroller_chaos.invariants._timed import DeadlineInvariant
 from pytest_kcontroller.model.history import BrokerMetadata
@@ -93,14 +94,14 @@ def _states(life: Life) -> list[Step]:
     return [*steps, (life.end_us, None)]
 
 
-def _updates_by_node(history: History) -> dict[int | None, list[Event]]:
-    updates: dict[int | None, list[Event]] = {}
+def _updates_by_node(history: History) -> dict[int | None, list[BrokerMetadataLine]]:
+    updates: dict[int | None, list[BrokerMetadataLine]] = {}
     for event in history.of(BrokerMetadata):
         updates.setdefault(node_of(event), []).append(event)
     return updates
 
 
-def _add_views(views: _Views, updates: Iterable[Event], nodes: list[int]) -> None:
+def _add_views(views: _Views, updates: Iterable[BrokerMetadataLine], nodes: list[int]) -> None:
     for event in updates:
         t_us = event["t_us"]
         brokers = [broker for broker in event["brokers"] if broker in nodes]

@@ -23,7 +23,8 @@ from kcontroller_chaos.checking import (
     writes,
 )
 from kcontroller_chaos.history.memo import memo_of
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import ZkTxnLine
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._leader_writes import leader_writes
 from pytest_kcontroller.zookeeper.config_znodes import CONFIG, TOPIC_CONFIGS
@@ -71,6 +72,6 @@ def _is_controller_write(write: Write) -> bool:
     return is_state(write.path) or is_topic(write.path) or write.path == REASSIGN_PARTITIONS
 
 
-def _passed_epoch_check(txn: Event) -> bool:
+def _passed_epoch_check(txn: ZkTxnLine) -> bool:
     """Whether a write passed the epoch check, even in a rejected multi: the log has the operations before the failure."""
     return any(op["type"] == "check" and op["path"] == CONTROLLER_EPOCH for op in txn.get("ops") or ())

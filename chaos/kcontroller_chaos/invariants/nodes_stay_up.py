@@ -16,7 +16,8 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.judge import MET, VIOLATED, WAIVED, Ruling, count
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import NodeReadyLine, ProcessExitedLine, ZkTreeLine
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import (
     FaultNotHealed,
@@ -72,21 +73,21 @@ class NodesStayUp(Invariant):
         return replace(first_of(found, checks), obligations=count(rulings))
 
 
-def _unexplained_exit(history: History, exited: Event, checks: int) -> Verdict:
+def _unexplained_exit(history: History, exited: ProcessExitedLine, checks: int) -> Verdict:
     seen = f"node {exited['node']} exited with status {exited['status']}{_reason(history, exited)}"
     where = f"{_files(history, exited['node'])}, {exited['t_us'] / 1e6:.3f} s into the run"
     witness = {"node": exited["node"], "status": exited["status"], "t_us": exited["t_us"]}
     return Verdict.violated(checks, seen=seen, where=where, witness=witness)
 
 
-def _unready_nodes(history: History, unready: list[Event], checks: int) -> Verdict:
+def _unready_nodes(history: History, unready: list[NodeReadyLine], checks: int) -> Verdict:
     seen = "; ".join(_not_ready(history, event) for event in unready)
     where = ", ".join(_files(history, event["node"]) for event in unready)
     witness = {key: value for key, value in unready[0].items() if key != "exited"}
     return Verdict.violated(checks, seen=seen, where=where, witness=witness)
 
 
-def _unregistered_nodes(tree: Event, missing: list[int], checks: int) -> Violation:
+def _unregistered_nodes(tree: ZkTreeLine, missing: list[int], checks: int) -> Violation:
     names = ", ".join(f"node {node}" for node in missing)
     return Violation(
         checks=checks,
@@ -104,13 +105,13 @@ def _files(history: History, node: int) -> str:
     return f"history/node-{node}*.jsonl and, except on sim, {log}" if is_builtin(history, node) else log
 
 
-def _is_relevant(history: History, ready: Event) -> bool:
+def _is_relevant(history: History, ready: NodeReadyLine) -> bool:
     """Whether a readiness result counts: no test has ended the node since, and no active fault had ended it."""
     terminated = any(t_us > ready["t_us"] for t_us in ended_by_test(history, ready["node"]))
     return not terminated and not (ready["exited"] and _fault_active(history, ready))
 
 
-def _fault_active(history: History, ready: Event) -> bool:
+def _fault_active(history: History, ready: NodeReadyLine) -> bool:
     """Whether a fault that may have ended this node is still active, as in the middle of a test."""
     failed = [event["fault"] for event in history.of(FaultNotHealed) if event["t_us"] <= ready["t_us"]]
     return any(
@@ -121,13 +122,13 @@ def _fault_active(history: History, ready: Event) -> bool:
     )
 
 
-def _not_ready(history: History, event: Event) -> str:
+def _not_ready(history: History, event: NodeReadyLine) -> str:
     if event["exited"]:
         return f"node {event['node']} was restarted, then exited unexpectedly{_last_output(history, event)}"
     return f"node {event['node']} is running but did not become ready again: {event['why']}"
 
 
-def _reason(history: History, exited: Event) -> str:
+def _reason(history: History, exited: ProcessExitedLine) -> str:
     """Returns a suffix with the reason for an exit: a built-in node's error, a logged error, or a program's output."""
     steps = history.of(NodeStarted, NodeStopping)
     before = [step for step in steps if step["node"] == exited["node"] and step["t_us"] <= exited["t_us"]]
@@ -140,14 +141,14 @@ def _reason(history: History, exited: Event) -> str:
     return signalled + _last_output(history, exited)
 
 
-def _last_output(history: History, event: Event) -> str:
+def _last_output(history: History, event: NodeReadyLine | ProcessExitedLine) -> str:
     """Quotes the last output of the node's most recent process that exited before the event, if any was recorded."""
     ended = [end for end in history.of(ProgramEnded) if end["node"] == event["node"] and end["t_us"] <= event["t_us"]]
     lines = [printable(line) for line in ended[-1]["last"]] if ended else []
     return f"; its last output: {' | '.join(lines)}" if lines else ""
 
 
-def _exits(history: History) -> list[Event]:
+def _exits(history: History) -> list[ProcessExitedLine]:
     """Returns the process exits before the end of the run."""
     snapshots = [int(event["t_us"]) for event in history.of(ZkTree, NodeReady)]
     last_snapshot_us = max(snapshots, default=FOREVER)

@@ -10,7 +10,8 @@ from dataclasses import replace
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import ZkTreeLine
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import silent_nodes
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned, NodeStarted
@@ -49,7 +50,7 @@ class OneControllerAfterHealing(Invariant):
         return first_of(found or [violation], violation.checks)
 
     @staticmethod
-    def _by_zookeeper(tree: Event) -> Verdict:
+    def _by_zookeeper(tree: ZkTreeLine) -> Verdict:
         """Checks the controller of nodes that report no status: the broker in /controller must be registered."""
         if tree["controller"] in tree["brokers"]:
             return Verdict.of(1)

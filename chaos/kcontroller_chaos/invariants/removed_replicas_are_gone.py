@@ -15,6 +15,7 @@ from itertools import chain
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.memo import memo_of
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.typed import BrokerStopReplicaRow
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import batches_by_writer, last_processes
 from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE
@@ -82,7 +83,7 @@ class _Deletions:
             self.refusal = event, hosted_epoch
 
 
-def _position(request: Event) -> tuple[int, int, str]:
+def _position(request: BrokerStopReplicaRow | Event) -> tuple[int, int, str]:
     """Orders the requests of all processes."""
     return int(request["seq"]), request["t_us"], request["writer"]
 
@@ -101,7 +102,7 @@ def _check_logs(history: History, by_writer: Mapping[str, _Deletions], checks: i
     return Verdict.of(checks)
 
 
-def _is_offline(request: Event, failed: Sequence[Event]) -> bool:
+def _is_offline(request: BrokerStopReplicaRow | Event, failed: Sequence[Event]) -> bool:
     """Whether the broker returned a storage error after it had reported the replica's, or its last, directory as failed."""
     if request["refused"] != ErrorCode.KAFKA_STORAGE_ERROR:
         return False
@@ -115,7 +116,7 @@ def _is_offline(request: Event, failed: Sequence[Event]) -> bool:
     return False
 
 
-def _violated(checks: int, request: Event, hosted_epoch: int) -> Verdict:
+def _violated(checks: int, request: BrokerStopReplicaRow | Event, hosted_epoch: int) -> Verdict:
     name = f"{request['topic']}-{request['partition']}"
     seen = (
         f"{request['writer']} keeps {name} (leader epoch {hosted_epoch}): it rejected a deletion request with leader epoch "

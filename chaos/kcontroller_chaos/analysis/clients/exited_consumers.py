@@ -10,7 +10,8 @@ from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.analysis.tolerances import IN_FLIGHT_US
 from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, INVOKE, OK, PRODUCE, Operation
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import WorkloadExitedLine
 from pytest_kcontroller.model.history import WorkloadExited
 from pytest_kcontroller.model.workload_target import targets_of_copy
 
@@ -44,7 +45,7 @@ def exited_consumer(history: History) -> str:
     return ""
 
 
-def _active_fault(history: History, exited: Event) -> FaultPeriod | None:
+def _active_fault(history: History, exited: WorkloadExitedLine) -> FaultPeriod | None:
     """Returns the fault that began last, among those that were active at the exit."""
     own = targets_of_copy(exited["workload"], exited["copy"])
     for fault in sorted(all_fault_periods(history), key=lambda period: -period.asked_us):
@@ -56,7 +57,7 @@ def _active_fault(history: History, exited: Event) -> FaultPeriod | None:
 def _has_finished(
     history: History,
     commands: Mapping[str, Application],
-    exited: Event,
+    exited: WorkloadExitedLine,
     fault: FaultPeriod,
     sends: Collection[Operation],
 ) -> bool:

@@ -24,8 +24,9 @@ from kcontroller_chaos.analysis.facts.periods import RequestPeriod, Tenure
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import WRITES, Write, is_request_znode, nodes_of_sessions, writes
 from kcontroller_chaos.history.memo import memo_of
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import WIPE
+from kcontroller_chaos.history.typed import ZkTxnLine
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.zookeeper import znodes
@@ -48,7 +49,7 @@ class Facts:
 
     nodes: Mapping[str, int]
     """The node of each session that has one."""
-    txns: dict[int, Event] = field(default_factory=dict)
+    txns: dict[int, ZkTxnLine] = field(default_factory=dict)
     """The transactions by zxid."""
     changes: list[Change] = field(default_factory=list)
     states: list[StateChange] = field(default_factory=list)
@@ -88,7 +89,7 @@ def facts_of(history: History) -> Facts:
     return replay.facts
 
 
-def _zxid(step: Write | Event) -> int:
+def _zxid(step: Write | ZkTxnLine) -> int:
     return step.zxid if isinstance(step, Write) else int(step["zxid"])
 
 
@@ -103,11 +104,11 @@ class _Replay:
         self._plan: Mapping[TopicPartition, tuple[int, ...]] = {}
         self._configs: dict[str, Mapping[str, str] | None] = {}
 
-    def extend(self, txns: Sequence[Event], all_writes: Sequence[Write]) -> None:
+    def extend(self, txns: Sequence[ZkTxnLine], all_writes: Sequence[Write]) -> None:
         """Applies further transactions. `all_writes` has their writes after those of the earlier ones."""
         self.facts.txns.update((txn["zxid"], txn) for txn in txns)
         sessions = (txn for txn in txns if txn["type"] in ("create-session", "close-session", WIPE))
-        steps: Iterable[Write | Event] = merge(all_writes[self._write_count :], sessions, key=_zxid)
+        steps: Iterable[Write | ZkTxnLine] = merge(all_writes[self._write_count :], sessions, key=_zxid)
         for step in steps:
             if not isinstance(step, Write):
                 self.session(step)
@@ -115,7 +116,7 @@ class _Replay:
                 self.facts.changes.append(change)
         self._write_count = len(all_writes)
 
-    def session(self, txn: Event) -> None:
+    def session(self, txn: ZkTxnLine) -> None:
         session = txn["session"]
         t_us = txn["t_us"]
         if txn["type"] == "create-session":

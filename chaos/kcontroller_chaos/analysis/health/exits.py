@@ -9,6 +9,7 @@ from kcontroller_chaos.analysis.tolerances import DEFAULT_SESSION_TIMEOUT_US
 from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
 from kcontroller_chaos.effects import Exit, Halt
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.typed import FaultAskedLine, Line, ProcessExitedLine, TestActionLine
 from pytest_kcontroller.model.history import (
     BrokerLogDirFailed,
     NodeRespawned,
@@ -26,7 +27,7 @@ HALT_STATUS = 1
 """The exit status of a broker that halts."""
 
 
-def exit_cause(history: History, exited: Event) -> str:
+def exit_cause(history: History, exited: ProcessExitedLine) -> str:
     """Names what explains this `process.exited` event, or returns an empty string."""
     if _ended_by_test(history, exited):
         return "the test"
@@ -40,7 +41,7 @@ def is_builtin(history: History, node: int) -> bool:
     return any(started["node"] == node for started in history.of(NodeStarted))
 
 
-def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
+def _explains(history: History, period: FaultPeriod, exited: ProcessExitedLine) -> bool:
     """Whether this fault explains the exit.
 
     A disk fault explains only a halt while it is active. A built-in broker must also have recorded the loss of its last
@@ -62,7 +63,7 @@ def _explains(history: History, period: FaultPeriod, exited: Event) -> bool:
     return any(began_us < t_us <= exited["t_us"] and period.asked_us <= t_us <= period.end_us for t_us in failures_us)
 
 
-def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
+def _in_reach(history: History, period: FaultPeriod, exited: ProcessExitedLine) -> bool:
     """Whether the exit is close enough to the fault to be explained by it.
 
     A request to stop explains one exit. Another fault explains any while it lasts, and the first one soon after.
@@ -84,7 +85,7 @@ def _in_reach(history: History, period: FaultPeriod, exited: Event) -> bool:
     return is_first and period.reaches(exited["t_us"], timeout_us)
 
 
-def _order(event: Event) -> tuple[int, int]:
+def _order(event: Line | Event) -> tuple[int, int]:
     """Orders the engine's events. On `sim`, an exit and the request to stop the next process can have the same time."""
     return event["t_us"], event["seq"]
 
@@ -95,14 +96,14 @@ def terminating_faults(history: History) -> list[FaultPeriod]:
     return [fault for fault in faults if fault.request.get("ends_process", fault.kind == KILL)]
 
 
-def _respawned(history: History, exited: Event) -> bool:
+def _respawned(history: History, exited: ProcessExitedLine) -> bool:
     """Whether the harness restarted the process because `[system]` configures that."""
     return any(
         respawn["node"] == exited["node"] and respawn["t_us"] >= exited["t_us"] for respawn in history.of(NodeRespawned)
     )
 
 
-def _ended_by_test(history: History, exited: Event) -> bool:
+def _ended_by_test(history: History, exited: ProcessExitedLine) -> bool:
     """Whether a test killed or stopped this process."""
     began_us = _previous_exit_us(history, exited)
     for request in _test_actions(history, exited["node"], TERMINATING_ACTIONS):
@@ -113,14 +114,14 @@ def _ended_by_test(history: History, exited: Event) -> bool:
     return False
 
 
-def _healed_between(history: History, request: Event, exited: Event) -> bool:
+def _healed_between(history: History, request: TestActionLine, exited: ProcessExitedLine) -> bool:
     """Whether the healing of a fault restarted the broker between these events."""
     between = range(request["t_us"] + 1, exited["t_us"] + 1)
     healed = any(exited["node"] in fault.nodes and fault.end_us in between for fault in terminating_faults(history))
     return healed and any(t_us in between for t_us in _registrations_us(history, exited["node"]))
 
 
-def _restarted_between(history: History, request: Event, exited: Event) -> bool:
+def _restarted_between(history: History, request: Event, exited: ProcessExitedLine) -> bool:
     """Whether a test restarted the node between these events. The exit of a broker that a test ends is not recorded.
 
     A broker must also have registered again. If it exits before that, the test gets a StartError, which it may expect.
@@ -135,7 +136,7 @@ def _restarted_between(history: History, request: Event, exited: Event) -> bool:
     return False
 
 
-def _test_actions(history: History, node: int, names: Sequence[str]) -> list[Event]:
+def _test_actions(history: History, node: int, names: Sequence[str]) -> list[TestActionLine]:
     return [call for call in history.of(TestAction) if call["action"] in names and call["targets"] == [str(node)]]
 
 
@@ -148,13 +149,13 @@ def _registrations_us(history: History, node: int) -> list[int]:
     return times_us
 
 
-def _previous_exit_us(history: History, exited: Event) -> int:
+def _previous_exit_us(history: History, exited: ProcessExitedLine) -> int:
     """Returns the time at which the node's previous process exited, or -1."""
     exits_us = (int(event["t_us"]) for event in history.of(ProcessExited) if event["node"] == exited["node"])
     return max((t_us for t_us in exits_us if t_us < exited["t_us"]), default=-1)
 
 
-def _statuses(request: Event) -> Sequence[int]:
+def _statuses(request: FaultAskedLine | Event) -> Sequence[int]:
     """Returns the exit statuses that this fault can cause. An empty result allows any status."""
     statuses: Sequence[int] = request.get("statuses", (SIGKILLED,) if request["fault_kind"] == KILL else ())
     return statuses

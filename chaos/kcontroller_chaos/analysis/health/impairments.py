@@ -211,8 +211,8 @@ def _holds(history: History) -> Iterator[Impairment]:
     A hold point impairs a node only while a task waits there, and at most until the node's next start.
     """
     releases: dict[tuple[str, str], list[int]] = {}
-    for event in history.of(HoldReleased):
-        releases.setdefault((event["writer"], event["point"]), []).append(event["t_us"])
+    for release in history.of(HoldReleased):
+        releases.setdefault((release["writer"], release["point"]), []).append(release["t_us"])
 
     for event in history.of(HoldReached):
         node = node_of(event)
@@ -222,8 +222,8 @@ def _holds(history: History) -> Iterator[Impairment]:
         end_us = times.pop(0) if times else _next_start_us(history, node, start_us, FOREVER)
         yield _at_point(history, event["point"], node, start_us, end_us)
 
-    for event in history.of(AnswerLost):
-        yield _at_point(history, event["point"], node_of(event), event["t_us"], event["t_us"])
+    for lost in history.of(AnswerLost):
+        yield _at_point(history, lost["point"], node_of(lost), lost["t_us"], lost["t_us"])
 
 
 def _at_point(history: History, point: str, node: int | None, start_us: int, end_us: int) -> Impairment:

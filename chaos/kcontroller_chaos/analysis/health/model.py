@@ -13,7 +13,8 @@ from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Block, Slowdown, Stretches
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS, STEP_US, Traffic
 from kcontroller_chaos.history.memo import memo_of
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import ZkTxnLine
 from pytest_kcontroller.model.history import RunConfig, RunTiming
 
 
@@ -83,7 +84,7 @@ class Health:
         return len(memo_of(self.history).fold(_add_created_states, self.history.txns, list[str], _add_created_states))
 
 
-def _add_created_states(paths: list[str], txns: Iterable[Event]) -> None:
+def _add_created_states(paths: list[str], txns: Iterable[ZkTxnLine]) -> None:
     for txn in txns:
         for op in txn.get("ops", ()):
             if op["type"].startswith("create") and op["path"].endswith("/state"):

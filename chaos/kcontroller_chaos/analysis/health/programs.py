@@ -25,7 +25,8 @@ from kcontroller_chaos.effects import (
     ZooKeeperIsolation,
     ZooKeeperLag,
 )
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import Line, ProcessExitedLine, SessionMovedLine
 from pytest_kcontroller.model.history import NodeStarted, ProcessExited, SessionGranted, SessionMoved, ZkState
 
 _NEEDED = (Part.PROCESS, Part.LIFE, Part.ZOOKEEPER, Part.CONTROL, Part.DATA)
@@ -156,7 +157,7 @@ def unprovoked_exits_us(history: History, node: int) -> set[int]:
     return result
 
 
-def _provokes(history: History, fault: FaultPeriod, exited: Event, timeout_us: int) -> bool:
+def _provokes(history: History, fault: FaultPeriod, exited: ProcessExitedLine, timeout_us: int) -> bool:
     exited_us = exited["t_us"]
     shown = hindered(history, fault, exited["node"])
     if shown is None:
@@ -217,14 +218,14 @@ def _stops_all_servers(history: History, fault: FaultPeriod) -> bool:
 def _contacts_us(history: History, node: int) -> list[int]:
     """Returns the times at which the node opened or resumed a session, or wrote to ZooKeeper."""
     nodes = nodes_of_sessions(history)
-    events = [grant for grant in history.of(SessionGranted) if grant["node"] == node]
+    events: list[Line] = [grant for grant in history.of(SessionGranted) if grant["node"] == node]
     events += _connections(history, node)
     events += [event for event in history.of(ZkState) if node_of(event) == node and event["state"] == "connected"]
     events += [txn for txn in history.txns if nodes.get(str(txn["session"])) == node and txn["type"] != "close-session"]
     return [int(event["t_us"]) for event in events]
 
 
-def _connections(history: History, node: int) -> list[Event]:
+def _connections(history: History, node: int) -> list[SessionMovedLine]:
     """Returns the moves of the node's sessions to a server. During a one-way cut, the node does not get the response."""
     cuts = [fault.certain for fault in fault_periods(history) if fault.cuts_off(node)]
     moves = [move for move in history.of(SessionMoved) if move["node"] == node and move["server"] is not None]

@@ -19,7 +19,8 @@ from kcontroller_chaos.analysis.tolerances import (
     STARTUP_FACTOR,
 )
 from kcontroller_chaos.effects import Exit, SessionEnd, ZooKeeperDown, ZooKeeperLag, ZooKeeperWipe
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import Line, SessionMovedLine
 from pytest_kcontroller.model.history import ProcessExited, RunStarted, SessionGranted, SessionMoved
 
 
@@ -95,7 +96,7 @@ def _is_outage(history: History, fault: FaultPeriod) -> bool:
     return True
 
 
-def _outage(history: History, fault: FaultPeriod, moves: Sequence[Event]) -> Iterator[Span]:
+def _outage(history: History, fault: FaultPeriod, moves: Sequence[SessionMovedLine]) -> Iterator[Span]:
     """Yields when the fault reached the node, and when the node was reconnecting. An outage lengthens its back-off."""
     yield from _reached(history, fault, moves)
 
@@ -105,7 +106,7 @@ def _outage(history: History, fault: FaultPeriod, moves: Sequence[Event]) -> Ite
     yield from reconnections(history, moves, outage)
 
 
-def _reached(history: History, fault: FaultPeriod, moves: Sequence[Event]) -> Iterator[Span]:
+def _reached(history: History, fault: FaultPeriod, moves: Sequence[SessionMovedLine]) -> Iterator[Span]:
     """Yields when no quorum served, and when one of these sessions was connected to a stopped server."""
     yield fault.asked_us, _serving_us(history, fault)
     if fault.has(ZooKeeperWipe):
@@ -125,7 +126,7 @@ def _serving_us(history: History, fault: FaultPeriod) -> int:
         return fault.asked_us
 
     # Only a quorum grants or resumes a session. A leader that has lost its followers may still log a transaction.
-    signs = [move for move in history.of(SessionMoved) if move["server"] is not None]
+    signs: list[Line] = [move for move in history.of(SessionMoved) if move["server"] is not None]
     if "all" not in roles:
         signs += history.txns
     proofs_us = [sign["t_us"] for sign in signs if sign["t_us"] > _in_effect_us(fault)]
@@ -134,7 +135,7 @@ def _serving_us(history: History, fault: FaultPeriod) -> int:
     return min(proofs_us, default=FOREVER)
 
 
-def _restarted_us(history: History, fault: FaultPeriod, moves: Sequence[Event]) -> int:
+def _restarted_us(history: History, fault: FaultPeriod, moves: Sequence[SessionMovedLine]) -> int:
     """Returns when the new process had a session, the old sessions had ended, and the node had had the time to start."""
     node = moves[0]["node"]
     exits = (event for event in history.of(ProcessExited) if event["node"] == node and event["t_us"] >= fault.asked_us)
@@ -160,7 +161,7 @@ def _in_effect_us(fault: FaultPeriod) -> int:
     return fault.applied_us + RECORD_SLACK_US
 
 
-def _aftermath_us(history: History, moves: Sequence[Event]) -> int:
+def _aftermath_us(history: History, moves: Sequence[SessionMovedLine]) -> int:
     sessions = {move["session"] for move in moves}
     timeouts_us = (grant["timeout_ms"] * 1000 for grant in history.of(SessionGranted) if grant["session"] in sessions)
     return AFTERMATH_TIMEOUTS * max(timeouts_us, default=FOREVER)

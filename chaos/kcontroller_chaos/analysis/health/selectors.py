@@ -12,6 +12,7 @@ from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
 from kcontroller_chaos.analysis.intervals import FOREVER, Block, Span
 from kcontroller_chaos.analysis.tolerances import SHORT_WAITS_PER_BOUND
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.typed import SelectorCalledLine
 from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
@@ -144,7 +145,7 @@ class Selectors:
         return times_us
 
 
-def _wait_label(calls: list[Event], waited_us: int) -> str:
+def _wait_label(calls: list[SelectorCalledLine], waited_us: int) -> str:
     """Names a wait after the selector that was called next."""
     index = bisect_left(calls, waited_us, key=itemgetter("t_us"))
     selector = f"the selector {calls[index]['plugin']}" if index < len(calls) else "a selector"

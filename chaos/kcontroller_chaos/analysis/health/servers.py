@@ -8,7 +8,8 @@ from kcontroller_chaos.analysis.faults import FaultPeriod, attempts
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches, merged
 from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.effects import ZooKeeperDown, ZooKeeperIsolation, ZooKeeperLag
-from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.typed import SessionMovedLine
 from pytest_kcontroller.model.history import SessionGranted, SessionMoved
 
 
@@ -16,7 +17,7 @@ def exposure(history: History, fault: FaultPeriod) -> dict[int, list[Span]]:
     """Returns when the fault affected each node. It is empty for other faults, and for a run that records no moves."""
     if not fault.has(ZooKeeperIsolation, ZooKeeperLag):
         return {}
-    moves: dict[int, list[Event]] = {}
+    moves: dict[int, list[SessionMovedLine]] = {}
     for move in history.of(SessionMoved):
         moves.setdefault(move["node"], []).append(move)
 
@@ -56,7 +57,7 @@ def _on_the_quorum(history: History, fault: FaultPeriod) -> Iterator[Span]:
             yield other.asked_us, other.end_us
 
 
-def connections(moves: Sequence[Event], servers: Sequence[int]) -> Iterator[Span]:
+def connections(moves: Sequence[SessionMovedLine], servers: Sequence[int]) -> Iterator[Span]:
     """Yields when a session of the node was connected to one of the servers."""
     for index, move in enumerate(moves):
         if move["server"] in servers:
@@ -64,7 +65,7 @@ def connections(moves: Sequence[Event], servers: Sequence[int]) -> Iterator[Span
             yield move["t_us"], next(later_us, FOREVER)
 
 
-def reconnections(history: History, moves: Sequence[Event], outage: Span = (0, 0)) -> Iterator[Span]:
+def reconnections(history: History, moves: Sequence[SessionMovedLine], outage: Span = (0, 0)) -> Iterator[Span]:
     """Yields when the node may have tried the faulty server: from a lost connection until it has a session again.
 
     A program that makes no new connection is excused only for as long as a client may back off. That time starts anew

@@ -23,6 +23,7 @@ from kcontroller_chaos.analysis.tolerances import LOG_RESOLUTION_US, SHUTDOWN_US
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.effects import Exit, SessionEnd
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.typed import ProgramSaidLine
 from pytest_kcontroller.model.history import ProcessExited, ProgramEnded, ProgramSaid
 from pytest_kcontroller.model.text import int_or_none, printable
 
@@ -81,7 +82,7 @@ class _Locks:
         return None
 
 
-def _line(event: Event) -> Mapping[str, Any]:
+def _line(event: ProgramSaidLine | Event) -> Mapping[str, Any]:
     return event["said"] if isinstance(event["said"], Mapping) else {}
 
 
@@ -139,7 +140,7 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
     return tuple(sorted(result, key=lambda claim: claim.from_us))
 
 
-def _written_between(event: Event) -> tuple[int, int]:
+def _written_between(event: ProgramSaidLine | Event) -> tuple[int, int]:
     """Returns the earliest and the latest time at which a line can have been written."""
     exact_us = event.get("at_us")
     if exact_us is not None:
@@ -217,7 +218,7 @@ def ignored_values(history: History, pattern: Pattern) -> list[str]:
     return list(result.values())
 
 
-def _format_ignored(event: Event, field: str, why: str) -> str:
+def _format_ignored(event: ProgramSaidLine, field: str, why: str) -> str:
     value = printable(json.dumps(event["said"][field], ensure_ascii=False), 40)
     return f"node {event['node']}'s {field} {value} is {why}, so it is ignored"
 

@@ -16,6 +16,7 @@ from kcontroller_chaos.analysis.tolerances import AFTERMATH_TIMEOUTS
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.transactions import WIPE
+from kcontroller_chaos.history.typed import ZkTxnLine
 from pytest_kcontroller.cluster.owners import CURATOR_GUARD, CURATOR_LEASES, KAZOO_GUARD, KAZOO_LEASE, SEQUENCE
 from pytest_kcontroller.model.history import NodeReady, ProgramEnded, RunEnded, SessionGranted, ZkTree
 
@@ -133,7 +134,7 @@ def has_ended(history: History) -> bool:
     return bool(history.of(RunEnded, ZkTree, NodeReady))
 
 
-def txns(history: History) -> Iterator[Event]:
+def txns(history: History) -> Iterator[ZkTxnLine]:
     """Returns ZooKeeper's transactions up to the final check, in zxid order."""
     last_us = end_us(history)
     return (txn for txn in history.txns if int(txn["t_us"]) <= last_us)
@@ -155,7 +156,7 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
     result: list[Lifetime] = []
     existing: dict[str, Lifetime] = {}
 
-    def end(znode: Lifetime, txn: Event, how: str) -> None:
+    def end(znode: Lifetime, txn: ZkTxnLine, how: str) -> None:
         znode.to_zxid = int(txn["zxid"])
         znode.to_us = int(txn["t_us"])
         znode.end = how
@@ -276,7 +277,7 @@ def abandoned_sessions(history: History) -> Mapping[str, int]:
     return {session: t_us for session, t_us in result.items() if session not in resumed}
 
 
-def values(history: History, pattern: Pattern) -> Iterator[tuple[Event, str, object]]:
+def values(history: History, pattern: Pattern) -> Iterator[tuple[ZkTxnLine, str, object]]:
     """Yields (transaction, path, data) for every write of data to a matching znode."""
     for txn in txns(history):
         for op in accepted(txn):

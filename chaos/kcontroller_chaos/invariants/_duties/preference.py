@@ -12,7 +12,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.intervals import FOREVER
-from kcontroller_chaos.history.read import Event
+from kcontroller_chaos.history.typed import SelectorPreferredRow
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
 from pytest_kcontroller.controller.machines.partitions import FIRST_LEADER
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
@@ -50,7 +50,7 @@ def _displaced_first_replicas(facts: Facts) -> Iterator[PendingElection]:
 
 
 def _unconfirmed_leaders(facts: Facts) -> Iterator[PendingElection]:
-    choices = defaultdict[TopicPartition, list[Event]](list)
+    choices = defaultdict[TopicPartition, list[SelectorPreferredRow]](list)
     for row in facts.history.rows(SelectorPreferred):
         choices[TopicPartition(row["topic"], row["partition"])].append(row)
     for period, _, state in facts.lasting:
