@@ -14,19 +14,17 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.audit.auditors import controller_responses
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.checking import Outcome
-from kcontroller_chaos.evaluation.documents import PluginCalls
-from kcontroller_chaos.evaluation.outage_limit import PRODUCER_ADVICE
+from kcontroller_chaos.evaluation.documents import PluginCalls, notes_without
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
-from kcontroller_chaos.evaluation.rejections import MOSTLY_REJECTED, Rejections, judged_requests
+from kcontroller_chaos.evaluation.rejections import Rejections, judged_requests
 from kcontroller_chaos.history.read import Event, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, RunSpec, RunSummary
 from kcontroller_chaos.search.executor import WAIT_SLICE_S
 from pytest_kcontroller.infra.limits import MAX_PLUGIN_LIMIT_S, MIN_PLUGIN_LIMIT_S
-from pytest_kcontroller.model.policies import POLICIES, waiver_hint
+from pytest_kcontroller.model.history.codes import NoteCode
 from pytest_kcontroller.testing.names import Names
 from pytest_kcontroller.testing.recorded_calls import violations_in
 from pytest_kcontroller.testing.rules import TIME, Violation
@@ -90,10 +88,13 @@ class Scenarios:
 
         The command either waives a policy rule, or reports its breach as a violation. Rejections count over all runs.
         """
-        omitted = [f"not checked by {controller_responses.NAME}:", MOSTLY_REJECTED, *map(waiver_hint, POLICIES)]
-        omitted += PRODUCER_ADVICE
-        notes = dict.fromkeys(note for run in self.runs for note in run.summary.notes)
-        kept = [note for note in notes if not any(text in note for text in omitted)]
+        omitted = (
+            NoteCode.UNCHECKED_RESPONSES,
+            NoteCode.MOSTLY_REJECTED,
+            NoteCode.POLICY_BREACH,
+            NoteCode.PRODUCER_ADVICE,
+        )
+        kept = dict.fromkeys(note for run in self.runs for note in notes_without(run.summary.details, *omitted))
         return [*kept, *self.rejections.notes()]
 
     def progress(self) -> str:

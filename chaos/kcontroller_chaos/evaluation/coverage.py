@@ -7,12 +7,14 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from kcontroller_chaos.audit.auditors import controller_responses
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.documents import Operation, Verdicts
 from kcontroller_chaos.evaluation.plan_duration import EXECUTE_PLAN
 from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminFail, AdminInfo, AdminInvoke, AdminOk, PluginChosen, SelectorDiffered
+from pytest_kcontroller.model.history.codes import Note, NoteCode
 
 # An operation's statuses, named as in Jepsen.
 OK = "ok"
@@ -130,8 +132,11 @@ def invariant_shortfall(entries: Sequence[InvariantEntry], requested: Sequence[C
 def unexercised_notes(entries: Iterable[InvariantEntry], requested: Collection[str]) -> list[str]:
     """Returns a note if requested invariants had nothing to check, for example because of a misspelt path."""
     idle = [entry for entry in entries if entry["verdict"] == Outcome.NEVER_EXERCISED and entry["name"] in requested]
-    names = (f"{entry['name']} ({entry['seen'].removeprefix('nothing to check: ')})" for entry in idle)
-    return [f"{Outcome.NEVER_EXERCISED}: {'; '.join(names)}"] if idle else []
+    if not idle:
+        return []
+    reasons = (f"{entry['name']} ({entry['seen'].removeprefix('nothing to check: ')})" for entry in idle)
+    text = f"{Outcome.NEVER_EXERCISED}: {'; '.join(reasons)}"
+    return [Note(NoteCode.NEVER_EXERCISED, text, [entry["name"] for entry in idle])]
 
 
 def unchecked_notes(entries: Iterable[InvariantEntry]) -> list[str]:
@@ -146,7 +151,7 @@ def unchecked_notes(entries: Iterable[InvariantEntry]) -> list[str]:
         note = f"not checked by {', '.join(invariants)}: {'; '.join(unchecked[:_MAX_UNCHECKED])}"
         if len(unchecked) > _MAX_UNCHECKED:
             note += f"; and {len(unchecked) - _MAX_UNCHECKED:,} more"
-        notes.append(note)
+        notes.append(Note(NoteCode.UNCHECKED_RESPONSES, note) if invariants == [controller_responses.NAME] else note)
     return notes
 
 

@@ -16,6 +16,7 @@ from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.analysis.server_faults import ServerReach
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.history.rundir import read_document
+from pytest_kcontroller.model.history.codes import NoteCode
 
 
 class Part(TypedDict):
@@ -176,6 +177,13 @@ class Findings(TypedDict):
     failovers: NotRequired[list[Failover]]
 
 
+class CodedNote(TypedDict):
+    code: str
+    """A `NoteCode`."""
+    names: list[str]
+    text: str
+
+
 class Verdicts(Findings):
     """The content of verdicts.json."""
 
@@ -197,6 +205,8 @@ class Verdicts(Findings):
     cut: list[str]
     """FILE:LINE of each history line that a killed writer truncated. Such lines are ignored."""
     notes: list[str]
+    coded_notes: NotRequired[list[CodedNote]]
+    """Those of the `notes` that have a code."""
     unexpected: Outcome
     expected: list[str]
     """The known failures that occurred, if nothing else is wrong with the run."""
@@ -278,6 +288,19 @@ class Timeline(TypedDict):
     faults: list[TimelineFault]
     windows: list[FailureWindow]
     clients: NotRequired[list[ClientSpan]]
+
+
+def notes_with(verdicts: Verdicts | None, *codes: NoteCode) -> list[CodedNote]:
+    """Returns the notes that have one of the codes."""
+    coded = verdicts.get("coded_notes", ()) if verdicts else ()
+    return [note for note in coded if note["code"] in codes]
+
+
+def notes_without(verdicts: Verdicts | None, *codes: NoteCode) -> list[str]:
+    """Returns the texts of all other notes."""
+    omitted = {note["text"] for note in notes_with(verdicts, *codes)}
+    notes = verdicts.get("notes", ()) if verdicts else ()
+    return [note for note in notes if note not in omitted]
 
 
 def read_verdicts(path: Path) -> Verdicts:

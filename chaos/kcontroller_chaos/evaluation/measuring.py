@@ -14,11 +14,10 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import CHECK_TIMEOUT_S
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import RunStarted
+from pytest_kcontroller.model.history.codes import Note, NoteCode
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 
-UNMEASURED_NOTE = "unmeasured figure "
-"""The beginning of the note on a figure that failed."""
 MAX_VALUE = 1e100
 """Sums and differences of larger values could overflow."""
 
@@ -26,7 +25,7 @@ MAX_VALUE = 1e100
 def measure_plugin_figures(history: History, figures: Iterable[Figure]) -> tuple[Figures, list[str]]:
     """Returns the values, and a note for each figure that failed. Each function gets its own copy of the history."""
     values: Figures = {}
-    notes = []
+    notes: list[str] = []
     for figure in figures:
         values[figure.name] = None
         if history.log_error is not None or not history.of(RunStarted):
@@ -39,7 +38,7 @@ def measure_plugin_figures(history: History, figures: Iterable[Figure]) -> tuple
         except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin's code
             problem = f"it raised {type(error).__name__}: {safe_repr(error, str)}"
         if problem:
-            notes.append(f"{UNMEASURED_NOTE}{figure.name}: {problem}")
+            notes.append(Note(NoteCode.UNMEASURED_FIGURE, f"unmeasured figure {figure.name}: {problem}", [figure.name]))
     return values, notes
 
 

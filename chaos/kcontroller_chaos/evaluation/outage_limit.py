@@ -16,6 +16,7 @@ from kcontroller_chaos.analysis.ownership.znodes import has_ended
 from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history.codes import Note, NoteCode
 from pytest_kcontroller.model.wording import abridge, pluralize
 
 _BLIND_LIMITS = {
@@ -26,10 +27,6 @@ _BLIND_LIMITS = {
 _COARSE_US = 1_000_000
 """Longer pauses between sends get a note whatever the limit, because each fault can add one to the total."""
 _RAISE_RATE = "raise the producer's `rate`"
-_NO_PRODUCER = "no producer measured the outages of"
-_SEPARATE_TOPICS = "give each workload its own `topic`"
-PRODUCER_ADVICE = (_NO_PRODUCER, _RAISE_RATE, _SEPARATE_TOPICS)
-"""Identifies the notes that only a campaign's author can act on."""
 
 
 def check_longest_outage(history: History, outages: PartitionOutages | None, limit_s: float) -> Verdict:
@@ -144,14 +141,15 @@ def outage_notes(outages: PartitionOutages | None, thresholds: Mapping[str, Any]
         return
 
     if outages.without_producer:
-        yield f"{_NO_PRODUCER} {abridge(outages.without_producer)}"
+        yield Note(NoteCode.PRODUCER_ADVICE, f"no producer measured the outages of {abridge(outages.without_producer)}")
     if outages.undivided and thresholds.get("max_longest_outage_s") is None:
         yield _describe_undivided(outages)
     yield from _longer_wait_notes(outages)
     if _is_too_coarse(outages, thresholds.get("max_client_unavailable_s")):
-        yield (
+        yield Note(
+            NoteCode.PRODUCER_ADVICE,
             f"a partition got no send for up to {outages.resolution_us / 1e6:.1f} s, so each outage can read that much "
-            f"too long or too short: {_RAISE_RATE}"
+            f"too long or too short: {_RAISE_RATE}",
         )
 
 
@@ -161,9 +159,10 @@ def _longer_wait_notes(outages: PartitionOutages) -> Iterator[str]:
     for workload, own in outages.by_workload.items():
         wait = max(own, key=attrgetter("length_us"), default=None)
         if wait is not None and wait.length_us - wait.longest_idle_us > longest_us + MAX_SILENCE_US:
-            yield (
+            yield Note(
+                NoteCode.PRODUCER_ADVICE,
                 f"the workload {workload} waited {seconds(wait.length_us)} for {wait.partition}, which served another "
-                f"workload meanwhile; the longest outage omits that wait, so {_SEPARATE_TOPICS}"
+                f"workload meanwhile; the longest outage omits that wait, so give each workload its own `topic`",
             )
 
 

@@ -7,9 +7,8 @@ from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import PluginJudged
+from pytest_kcontroller.model.history.codes import Note, NoteCode
 from pytest_kcontroller.model.situations import ALLOWS_NONE, ALLOWS_VALUE, PLACED_BY_DEFAULT, REJECTED
-
-MOSTLY_REJECTED = "rejected most requests"
 
 
 def judged_requests(history: History) -> list[Event]:
@@ -43,8 +42,10 @@ class Rejections:
         rejected = self._counts[REJECTED]
         if rejected > len(self._requests) / 2:
             name = self._requests[0]["plugin"]
-            note = f"the assignment strategy {name} {MOSTLY_REJECTED}: {rejected:,} of {len(self._requests):,}"
-            yield f"{note}; every call of allows() returned None" if self.allows_returned_only_none else note
+            note = f"the assignment strategy {name} rejected most requests: {rejected:,} of {len(self._requests):,}"
+            if self.allows_returned_only_none:
+                note += "; every call of allows() returned None"
+            yield Note(NoteCode.MOSTLY_REJECTED, note)
         if self._counts[PLACED_BY_DEFAULT]:
             name = self._requests[0]["plugin"]
             yield f"the default strategy placed the initial topics that {name} rejected (`assignment_fallback`)"

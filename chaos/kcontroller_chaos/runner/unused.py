@@ -9,7 +9,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.plugin.manager import load_plugins
 
-NONE_CHOSEN = "has no effect, because no"
+NO_SELECTOR_NOTE = "`choices_differed` has no effect, because no selector is chosen; pass --selector"
 
 
 def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend) -> Iterator[str]:
@@ -24,4 +24,4 @@ def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend)
             yield warning
 
     if campaign.thresholds.choices_differed and not load_plugins(settings.plugins).chosen_reasons(settings.selectors):
-        yield f"`choices_differed` {NONE_CHOSEN} selector is chosen; pass --selector"
+        yield NO_SELECTOR_NOTE

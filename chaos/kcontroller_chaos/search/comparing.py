@@ -17,21 +17,21 @@ from kcontroller_chaos.comparison.result import NOTHING_TESTED, Comparison, Excl
 from kcontroller_chaos.comparison.wording import assignments
 from kcontroller_chaos.comparison.work import Done, shortfalls
 from kcontroller_chaos.evaluation.coverage import untested_reason
-from kcontroller_chaos.evaluation.documents import FinalBroker, PluginCalls
+from kcontroller_chaos.evaluation.documents import CodedNote, FinalBroker, PluginCalls, notes_with
 from kcontroller_chaos.evaluation.figures import FIGURES, UNCOMPARED
 from kcontroller_chaos.evaluation.final_balance import FinalImbalance
-from kcontroller_chaos.evaluation.measuring import UNMEASURED_NOTE
 from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_calls
 from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.runner.run import setting_notes
-from kcontroller_chaos.runner.unused import NONE_CHOSEN
+from kcontroller_chaos.runner.unused import NO_SELECTOR_NOTE
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import TIMEOUT_KEY, planning_campaign, variant_spec, with_schedule_of
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, implied_reasons_of, with_stated_limits_only
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import KControllerError, UsageError
+from pytest_kcontroller.model.history.codes import NoteCode
 from pytest_kcontroller.plugin.options import split_choice
 
 DEFAULT_SEEDS = range(1, 51)
@@ -60,7 +60,7 @@ class _Variant:
     brokers: dict[int, Sequence[FinalBroker]] = field(default_factory=dict)
     done: dict[int, Done] = field(default_factory=dict)
     plugin_figures: dict[str, Figure] = field(default_factory=dict)
-    unmeasured: dict[int, list[str]] = field(default_factory=dict)
+    unmeasured: dict[int, list[CodedNote]] = field(default_factory=dict)
     """The notes on the figures of plugins that failed."""
     calls: list[PluginCalls] = field(default_factory=list)
     known_failures: int = 0
@@ -87,7 +87,7 @@ class _Variant:
                 self.plugin_figures[figure["name"]] = Figure(
                     figure["name"], figure["label"], figure["unit"], figure["lower_is_better"]
                 )
-            self.unmeasured[run.spec.seed] = [note for note in run.notes if note.startswith(UNMEASURED_NOTE)]
+            self.unmeasured[run.spec.seed] = notes_with(run.details, NoteCode.UNMEASURED_FIGURE)
             self.known_failures += run.verdict != Outcome.HELD
             if any(recovery["recovered"] == "no" for recovery in details.get("recovery", ())):
                 self.unfinished[_RECOVERY].add(run.spec.seed)
@@ -281,8 +281,9 @@ def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
     """Yields what has no effect in the variants' settings, and in the options that both replace."""
     with environment(base.env):
         of_a, of_b = (setting_notes(variant.spec.load_campaign(), variant.spec) for variant in (a, b))
-    yield from (note if note in of_b else f"A: {note}" for note in of_a if not _needs_plugin(note) or note in of_b)
-    yield from (f"B: {note}" for note in of_b if note not in of_a and not _needs_plugin(note))
+    # `choices_differed` has its effect if one variant has a selector.
+    yield from (note if note in of_b else f"A: {note}" for note in of_a if note != NO_SELECTOR_NOTE or note in of_b)
+    yield from (f"B: {note}" for note in of_b if note not in of_a and note != NO_SELECTOR_NOTE)
 
     shared = {f"selectors.{reason}": choice for reason, choice in base.selectors.items()}
     if base.assignment is not None:
@@ -290,11 +291,6 @@ def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
     for key, choice in shared.items():
         if key in a.settings and key in b.settings:
             yield f"Both variants set `{key}`, so the shared choice {split_choice(choice)[0]} has no effect."
-
-
-def _needs_plugin(note: str) -> bool:
-    """Whether the note is on a key that needs a chosen plugin. Such a key has its effect if one variant has one."""
-    return NONE_CHOSEN in note
 
 
 def _without_location(note: str) -> str:
@@ -321,7 +317,7 @@ def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequen
     if emptied := sorted({broker for seed in seeds for broker in _drained(variant, seed) - _drained(other, seed)}):
         ids = ", ".join(map(str, emptied))
         yield f"Only {variant.name} drained broker {ids}. The final balance counts it in both variants."
-    failed = {note.partition(":")[0]: (seed, note) for seed in reversed(seeds) for note in variant.unmeasured[seed]}
+    failed = {note["names"][0]: (seed, note["text"]) for seed in reversed(seeds) for note in variant.unmeasured[seed]}
     yield from (f"{variant.name}, first with seed {seed}: {note}" for seed, note in sorted(failed.values()))
     for figure in figures:
         if count := len(variant.lacks(figure.name, other, seeds)):

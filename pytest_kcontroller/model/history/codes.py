@@ -1,10 +1,11 @@
-"""The reason codes that events record beside their messages. A verdict depends on a code, never on a message.
+"""The reason codes that events and notes record beside their messages. Readers test a code, never a message.
 
-The values are stored in histories, so changing one changes the format of stored runs.
+The values are stored with each run, so changing one changes the format of stored runs.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import StrEnum
 
 
@@ -29,6 +30,33 @@ class Activity(StrEnum):
     TASK = "task"
     REQUEST_HANDLER = "request-handler"
     REASSIGNMENT = "reassignment"
+
+
+class NoteCode(StrEnum):
+    """The kinds of notes that some reader treats specially, in `coded_notes` of verdicts.json."""
+
+    NEVER_EXERCISED = "never-exercised"
+    UNMEASURED_FIGURE = "unmeasured-figure"
+    UNCHECKED_RESPONSES = "unchecked-responses"
+    MOSTLY_REJECTED = "mostly-rejected"
+    POLICY_BREACH = "policy-breach"
+    PRODUCER_ADVICE = "producer-advice"
+
+
+class Note(str):
+    """A note that carries its code, and the `names` of the invariants or figures that it is about."""
+
+    code: NoteCode
+    names: tuple[str, ...]
+
+    def __new__(cls, code: NoteCode, text: str, names: Iterable[str] = ()) -> Note:
+        note = super().__new__(cls, text)
+        note.code = code
+        note.names = tuple(names)
+        return note
+
+    def __getnewargs__(self) -> tuple[NoteCode, str]:  # type: ignore[override]  # for copy and pickle
+        return self.code, str(self)
 
 
 class Reason(str):
