@@ -85,8 +85,8 @@ class Tree:
     electing: tuple[TopicPartition, ...] = ()
     """The partitions of a pending preferred leader election."""
 
-    corrupt: tuple[str, ...] = ()
-    """An error for each broker, topic or state znode that cannot be parsed. The other fields omit those znodes."""
+    corrupt: Mapping[str, str] = field(default_factory=dict)
+    """Path -> error, for each broker, topic or state znode that cannot be parsed. The other fields omit those znodes."""
 
     created_zxids: Mapping[str, int] = field(default_factory=dict, compare=False, repr=False)
     """The zxid that created each topic."""
@@ -104,7 +104,7 @@ class Tree:
         """Describes a partition of the topic that has no leader, or returns None if all have one."""
         states = {tp: info.state for tp, info in sorted(self.partitions.items()) if tp.topic == topic}
         if not states:
-            return self._unreadable(topic_path(topic)) or f"there is no topic {topic!r}"
+            return self.corrupt.get(topic_path(topic)) or f"there is no topic {topic!r}"
         leaderless = next((tp for tp, state in states.items() if state is None or state.leader == NO_LEADER), None)
         return None if leaderless is None else f"{leaderless} has no leader{self.why_no_leader(leaderless)}"
 
@@ -112,7 +112,7 @@ class Tree:
         """Returns `: ` and the reason why `tp` cannot get a leader, or "" if the znodes show none."""
         info = self.partitions[tp]
         replicas = info.assignment.replicas
-        if (unreadable := self._unreadable(state_path(tp))) is not None:
+        if (unreadable := self.corrupt.get(state_path(tp))) is not None:
             return f": {unreadable}"
         if tp.topic in self.deleting:
             return ": its topic is being deleted"
@@ -123,9 +123,6 @@ class Tree:
         if info.state is not None and not any(replica in self.brokers for replica in info.state.isr):
             return f": no member of its ISR {list(info.state.isr)} is registered, so it needs an unclean election"
         return ""
-
-    def _unreadable(self, path: str) -> str | None:
-        return next((reason for reason in self.corrupt if reason.startswith(f"znode {path}: ")), None)
 
     def undeleted(self, topic: str) -> str | None:
         """Describes what the topic's deletion is waiting for, or returns None if the topic is deleted."""
@@ -246,7 +243,7 @@ async def read_tree(session: ZkSession) -> Tree:
         deleting=tuple(sorted(deleting)),
         electing=() if electing is None else _electing(electing.data),
         requested={} if request is None else _requested(request.data),
-        corrupt=tuple(decoder.errors),
+        corrupt=decoder.errors,
         created_zxids=created_zxids,
     )
 
@@ -255,7 +252,7 @@ class _Decoder:
     """Decodes many znodes and collects the errors, so that a corrupt znode does not hide the others."""
 
     def __init__(self) -> None:
-        self.errors: list[str] = []
+        self.errors: dict[str, str] = {}
 
     def decode(self, keys: Sequence[K], nodes: Sequence[Node | None], read: Callable[[K, Node], V]) -> dict[K, V]:
         """Returns the decoded value of each znode that exists and is valid."""
@@ -265,7 +262,7 @@ class _Decoder:
                 try:
                     values[key] = read(key, node)
                 except CorruptZnodeError as error:
-                    self.errors.append(str(error))
+                    self.errors[error.path] = str(error)
         return values
 
 
@@ -332,7 +329,7 @@ def unsettled(
     ISR, and work may wait for them.
     """
     if tree.corrupt:
-        return tree.corrupt[0]
+        return next(iter(tree.corrupt.values()))
     external = [broker for broker in tree.brokers if broker not in nodes]
     stalled = _moves_waiting_for(tree, held) if held else set()
     stalled_topics = {tp.topic for tp in stalled}

@@ -19,11 +19,15 @@ MAX_RACK_LENGTH = 255
 
 
 class TopologyError(UsageError):
-    """`nodes` or `racks` is invalid. `key` is the name of the invalid one; the caller adds the location."""
+    """`nodes` or `racks` is invalid. The caller adds the location.
 
-    def __init__(self, key: str, what: str, hint: str) -> None:
+    `key` is the name of the invalid one, and `problem` the message for a location that already names it.
+    """
+
+    def __init__(self, key: str, problem: str, hint: str, *, names_key: bool = False) -> None:
         self.key = key
-        super().__init__(what, hint=hint)
+        self.problem = problem
+        super().__init__(problem if names_key else f"{key}: {problem}", hint=hint)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +46,7 @@ def topology_of(nodes: object, racks: object = None, *, stored: bool = False) ->
     ids = _ids_of(nodes)
     by_node = {} if racks is None else _racks_of(racks, ids)
     if not stored and (what := lookalike_racks.describe_lookalikes(by_node.values())):
-        raise TopologyError("racks", f"racks: {what}", lookalike_racks.HINT)
+        raise TopologyError("racks", what, lookalike_racks.HINT)
     return Topology(ids, by_node)
 
 
@@ -51,31 +55,32 @@ def _ids_of(nodes: object) -> tuple[int, ...]:
     if type(nodes) is int and 1 <= nodes <= MAX_NODES:
         return tuple(range(nodes))
     if not isinstance(nodes, list | tuple | range) or not nodes:
-        raise TopologyError("nodes", f"nodes={nodes!r}", expected)
+        raise TopologyError("nodes", f"nodes={nodes!r}", expected, names_key=True)
     if nodes[MAX_NODES:]:
-        raise TopologyError("nodes", f"nodes: more than {MAX_NODES} ids", f"list at most {MAX_NODES} ids")
+        raise TopologyError("nodes", f"more than {MAX_NODES} ids", f"list at most {MAX_NODES} ids")
     for node in nodes:
         if type(node) is not int or not 0 <= node <= MAX_NODE_ID:
-            raise TopologyError("nodes", f"nodes: {node!r} is not an id", f"use integers from 0 to {MAX_NODE_ID}")
+            raise TopologyError("nodes", f"{node!r} is not an id", f"use integers from 0 to {MAX_NODE_ID}")
     if repeated := [node for node, count in Counter(nodes).items() if count > 1]:
-        raise TopologyError("nodes", f"nodes: the id {repeated[0]} is repeated", "list each id once")
+        raise TopologyError("nodes", f"the id {repeated[0]} is repeated", "list each id once")
     return tuple(sorted(nodes))
 
 
 def _racks_of(racks: object, ids: tuple[int, ...]) -> dict[int, str]:
     if not isinstance(racks, Mapping):
-        raise TopologyError("racks", f"racks={racks!r}", f'must map node ids to rack names, such as {ids[0]} to "a"')
+        hint = f'must map node ids to rack names, such as {ids[0]} to "a"'
+        raise TopologyError("racks", f"racks={racks!r}", hint, names_key=True)
     by_text = {str(node): node for node in ids}
     found: dict[int, str] = {}
     for key, name in racks.items():
         if (node := by_text.get(str(key))) is None:
             hint = f"the keys are node ids: {', '.join(by_text)}"
-            raise TopologyError("racks", f"racks: {key!r} is not a node of the cluster", hint)
+            raise TopologyError("racks", f"{key!r} is not a node of the cluster", hint)
         if node in found:
-            raise TopologyError("racks", f"racks: node {node} is repeated", "give each node one rack")
+            raise TopologyError("racks", f"node {node} is repeated", "give each node one rack")
         if not is_rack_name(name):
             hint = f"use a string of 1 to {MAX_RACK_LENGTH} printable characters, without leading or trailing spaces"
-            raise TopologyError("racks", f"racks: {name!r} is not a valid rack name for node {node}", hint)
+            raise TopologyError("racks", f"{name!r} is not a valid rack name for node {node}", hint)
         found[node] = name
     return dict(sorted(found.items()))
 

@@ -35,7 +35,7 @@ SAME_NODES = 0.5
 
 
 def replicas_hint(ids: Sequence[int]) -> str:
-    return f"list distinct node ids from {format_ids(ids).removeprefix('one of ')}"
+    return f"list distinct node ids from {format_ids(ids, before_list='')}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

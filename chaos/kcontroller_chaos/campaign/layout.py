@@ -55,8 +55,8 @@ class Layout:
     """The replicas of each partition, preferred leader first. A reassignment in progress counts as completed."""
     configs: Mapping[str, Mapping[str, str]] = field(default_factory=dict, compare=False)
     """The configs of each topic whose header has the field `Configs:`."""
-    notes: tuple[str, ...] = field(default=(), compare=False)
-    """What the file contains besides, such as shrunk ISRs or unknown fields. Show these to the user."""
+    omitted: Mapping[str, str] = field(default_factory=dict, compare=False)
+    """What the file contains besides, such as shrunk ISRs or unknown fields -> where."""
     states: Mapping[tuple[str, int], ListedState] = field(default_factory=dict, compare=False)
     """Topic and partition number -> leader and ISR. Empty if the format has none."""
     live_brokers: tuple[int, ...] | None = field(default=None, compare=False)
@@ -68,10 +68,14 @@ class Layout:
     """kcat does not mark a reassignment, and lists the old and the new replicas together."""
 
     @property
+    def notes(self) -> tuple[str, ...]:
+        """What is `omitted`. Show these to the user."""
+        return tuple(f"{what}: {names}" for what, names in self.omitted.items())
+
+    @property
     def plan_notes(self) -> list[str]:
         """The notes that concern a reassignment plan for this cluster."""
-        parts = (note.partition(": ") for note in self.notes)
-        return [f"{text}: {names}" for what, _, names in parts if (text := _FOR_PLANS.get(what, what))]
+        return [f"{text}: {names}" for what, names in self.omitted.items() if (text := _FOR_PLANS.get(what, what))]
 
 
 def read_layout(path: Path) -> Layout:
@@ -116,7 +120,7 @@ def _layout(listing: Listing, path: Path) -> Layout:
         tuple(sorted({broker for partition in listing.partitions for broker in partition.replicas})),
         {topic: tuple(numbered[n] for n in sorted(numbered)) for topic, numbered in topics.items()},
         {header.topic: header.configs for header in listing.headers if header.configs is not None},
-        listing.notes,
+        listing.abridged,
         _states(listing),
         listing.live_brokers,
         listing.controller,

@@ -75,10 +75,13 @@ class Listing:
         self.omitted.setdefault(what, {})[occurrence] = None
 
     @property
+    def abridged(self) -> dict[str, str]:
+        """`omitted`, with the occurrences as one short text."""
+        return {what: abridge([*names], limit=MAX_NAMED, count_format=",") for what, names in self.omitted.items()}
+
+    @property
     def notes(self) -> tuple[str, ...]:
-        return tuple(
-            f"{what}: {abridge([*names], limit=MAX_NAMED, count_format=',')}" for what, names in self.omitted.items()
-        )
+        return tuple(f"{what}: {names}" for what, names in self.abridged.items())
 
 
 def read_pasted(path: Path) -> str:

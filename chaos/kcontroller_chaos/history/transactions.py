@@ -100,7 +100,7 @@ class ZkTxn(HistoryEvent):
             return f"opens session {session}{of_node}"
         if self.type == "close-session":
             return f"{'closes' if self.cxid else 'expires'} session {session}{of_node}"
-        client = f"{of_node.removeprefix(' of ')} (session {session})" if of_node else f"session {session}"
+        client = f"node {focus.nodes[str(session)]} (session {session})" if of_node else f"session {session}"
         if self.type == "error":
             return f"rejects a request from {client}: {_error(self.error)}"
         if codes := self._codes:

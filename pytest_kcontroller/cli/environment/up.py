@@ -153,7 +153,7 @@ def _topology(nodes: str, racks: Sequence[str]) -> Topology:
     try:
         return topology_of(_nodes(clean_pasted(nodes)), _racks(racks))
     except TopologyError as error:
-        raise UsageError(error.what.removeprefix(f"{error.key}: "), where=f"--{error.key}", hint=error.hint) from None
+        raise UsageError(error.problem, where=f"--{error.key}", hint=error.hint) from None
 
 
 def _nodes(text: str) -> int | list[int]:

@@ -33,6 +33,8 @@ class Reproduction:
 
     command: str | None
     note: str = ""
+    at_commit: bool = False
+    """Whether the note only names the commit to check out."""
 
 
 def replay_command(directory: str, seed: int | None) -> str | None:
@@ -58,7 +60,7 @@ def repeat(failure: Failure) -> Reproduction:
     flags = passed_flags(failure.invocation)
     if run is None or (command := _from_seed(replace(run, campaign_file=failure.campaign_file), flags)) is None:
         return replay(failure.directory, failure.location, failure.seed)
-    return Reproduction(command, f"at commit {run.commit[:10]}" if run.commit else "")
+    return Reproduction(command, f"at commit {run.commit[:10]}" if run.commit else "", at_commit=bool(run.commit))
 
 
 def retest_command(failure: Failure, retests: Sequence[Retest], latest: Sequence[Part]) -> str | None:
