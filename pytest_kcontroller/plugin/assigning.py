@@ -53,6 +53,7 @@ class _Rejected:
 class _Failed:
     why: str
     traceback: str = ""
+    timeout_s: float = 0.0
 
 
 class Assigner:
@@ -129,7 +130,7 @@ class Assigner:
             return _Rejected(error, allows_results)
         except CallTimeoutError as timeout:
             self._strategy = self._fallback
-            return _Failed(f"{timeout}; the strategy is disabled", timeout.stack)
+            return _Failed(f"{timeout}; the strategy is disabled", timeout.stack, timeout.limit_s)
         except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
             why = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
             return _Failed(why, format_traceback(error))
@@ -149,7 +150,12 @@ class Assigner:
     def _fall_back(self, request: AssignmentRequest, failed: _Failed, name: str) -> Assigned:
         """Records the failure first, because the fallback or the write of the topic may still raise."""
         bad_answer = StrategyBadAnswer(
-            plugin=name, topic=request.topic, why=failed.why, traceback=failed.traceback, input=encode_request(request)
+            plugin=name,
+            topic=request.topic,
+            why=failed.why,
+            traceback=failed.traceback,
+            input=encode_request(request),
+            timeout_s=failed.timeout_s,
         )
         self.record(bad_answer)
         return Assigned(self._place_with(self._fallback, request), name, bad_answer)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 
@@ -54,8 +55,10 @@ class PlacementJudge:
     ) -> Iterator[HistoryEvent]:
         """`placement` is the validated form of what the strategy `returned` within `limit_s`."""
         result = _abridged(placement)
-        if policies.SPREAD not in self._waived and (problem := _check_spread(request, placement, returned, limit_s)):
-            yield self._breach(policies.SPREAD, problem, request, result)
+        if policies.SPREAD not in self._waived:
+            problem, timeout_s = _check_spread(request, placement, returned, limit_s)
+            if problem:
+                yield replace(self._breach(policies.SPREAD, problem, request, result), timeout_s=timeout_s)
 
         if self._own_rule is not None:
             (ruling,) = self._own_rule.apply([(copy_request(request), dict(placement))])
@@ -67,6 +70,7 @@ class PlacementJudge:
                     why=ruling.problem,
                     traceback=ruling.traceback,
                     input=encode_request(request),
+                    timeout_s=ruling.timeout_s,
                 )
             elif ruling.problem:
                 yield self._breach(OWN_RULE, ruling.problem, request, result, ruling.traceback)
@@ -87,18 +91,21 @@ class PlacementJudge:
         )
 
 
-def _check_spread(request: AssignmentRequest, placement: Placement, returned: object, limit_s: float) -> str | None:
-    """Only a finished search excuses a broker without a replica."""
+def _check_spread(
+    request: AssignmentRequest, placement: Placement, returned: object, limit_s: float
+) -> tuple[str | None, float]:
+    """Returns the problem, and the limit that the search for an excuse exceeded, or 0. Only a finished one excuses."""
     problem = placement_rules.spread_problem(placement, request, exclusions_of(returned))
     if not problem:
-        return problem
+        return problem, 0.0
     try:
         excluded = call_with_timeout(SEARCH_FACTOR * limit_s, partial(complete_exclusions, returned))
     except CallTimeoutError as timeout:
-        return f"{problem}, and finding out whether allows() permits one needs a higher plugin_limit_s: {timeout}"
+        problem += f", and finding out whether allows() permits one needs a higher plugin_limit_s: {timeout}"
+        return problem, timeout.limit_s
     except (ContainedError, SystemExit):  # as for any other exception of `allows`
-        return problem
-    return placement_rules.spread_problem(placement, request, excluded)
+        return problem, 0.0
+    return placement_rules.spread_problem(placement, request, excluded), 0.0
 
 
 def _abridged(placement: Placement) -> str:

@@ -67,6 +67,6 @@ def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     except CallAborted:
         if not locations:
             raise
-        raise CallTimeoutError(f"{TIMED_OUT} {limit_s:g} s; it was stuck at {locations[0]}") from None
+        raise CallTimeoutError(f"{TIMED_OUT} {limit_s:g} s; it was stuck at {locations[0]}", limit_s=limit_s) from None
     finally:
         finished.set()  # the abort may have arrived just before the inner `finally` ran

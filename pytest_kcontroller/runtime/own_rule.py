@@ -26,6 +26,7 @@ class Ruling(NamedTuple):
     problem: str = ""
     traceback: str = ""
     decided: bool = True
+    timeout_s: float = 0.0
 
 
 _HOLDS = Ruling()
@@ -57,7 +58,7 @@ class OwnRule:
             try:
                 call_with_timeout(scale_timeout(LIMIT_S), apply_all)
             except CallTimeoutError as timeout:
-                self._disabled = Ruling(f"{METHOD}: {timeout}", timeout.stack, decided=False)
+                self._disabled = Ruling(f"{METHOD}: {timeout}", timeout.stack, decided=False, timeout_s=timeout.limit_s)
         finished = rulings[:]  # an abandoned call may still append
         if self._disabled is not None:
             finished += [self._disabled] * (len(calls) - len(finished))

@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ctypes
-import re
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Generator, Iterator, Sized
@@ -45,26 +44,14 @@ ABORT_WAIT_S = 0.2
 
 TIMED_OUT = "the call did not return within"
 """Starts the message of a call that timed out."""
-SLOW_BATCH = "the batch of calls is slow"
-"""Starts the message if calls were still returning when their shared limit expired."""
-
-
-def is_timeout(message: str) -> bool:
-    """A run with such a message may not be reproducible."""
-    return TIMED_OUT in message or SLOW_BATCH in message
-
-
-def exceeded_limit(message: str) -> str:
-    """Returns the time limit that the message of a timeout names, such as `2 s`, or else an empty string."""
-    found = re.search(rf"(?:{TIMED_OUT}|{SLOW_BATCH}: .*?, which is) (\S+ s)\b", message)
-    return found[1] if found else ""
 
 
 class CallTimeoutError(Exception):
     """A call did not return in time. The message names the line where it was stuck."""
 
-    def __init__(self, message: str, stack: str = "") -> None:
+    def __init__(self, message: str, stack: str = "", limit_s: float = 0.0) -> None:
         super().__init__(message)
+        self.limit_s = limit_s
         self.stack = stack
 
 
@@ -418,9 +405,10 @@ def call_with_timeout(limit_s: float, call: Callable[[], T], results: Sized = ()
     ended = any(running.wait(slice_s) for slice_s in wait_slices(ABORT_WAIT_S, running.starved_s, running.cpu_time_s))
     if returned and returned[len(returned) // 2] < returned[-1]:
         progress = f"{returned[-1]:,} of {calls:,} calls returned within plugin_limit_s, which is {limit_s:g} s"
-        raise CallTimeoutError(f"{SLOW_BATCH}: {progress}", stack)
+        raise CallTimeoutError(f"the batch of calls is slow: {progress}", stack, limit_s)
     raise CallTimeoutError(
         f"{TIMED_OUT} {limit_s:g} s; it was stuck at {location or 'no Python line'}"
         + ("" if ended else "; it cannot be interrupted and keeps running in a background thread"),
         stack,
+        limit_s,
     )

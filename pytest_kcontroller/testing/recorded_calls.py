@@ -8,7 +8,6 @@ from typing import Any
 
 from kcontroller_chaos.analysis.breaches import subject_of
 from pytest_kcontroller.model.history import PluginBreach, SelectorBadAnswer, StrategyBadAnswer
-from pytest_kcontroller.runtime.plugin_guard import is_timeout
 from pytest_kcontroller.testing.rules import TIME, Case, Violation, compact
 
 INVALID_RESULT = "invalid-result"
@@ -22,7 +21,7 @@ def violations_in(events: Iterable[Json]) -> Iterator[Violation]:
     for event in events:
         if event["kind"] not in FAILURE_KINDS or not event.get("input"):
             continue
-        if "rule" not in event and is_timeout(event["why"]):
+        if "rule" not in event and event["timeout_s"]:
             yield Violation(TIME, event["why"], "")
             continue
         subject = subject_of({"partition": None, **event})

@@ -37,11 +37,19 @@ def call_witness(failure: Event, choices: Iterable[PluginChosenLine | Event]) ->
     if not failure.get("input"):
         return {}
     call = {"traceback": failure.get("traceback", ""), "input": failure["input"]}
+    if failure.get("timeout_s"):
+        call["timeout_s"] = failure["timeout_s"]
     for choice in choices:
         if choice["reason"] is not None and choice["reason"] == failure.get("reason"):
             call["command"] = _run_selector_command(choice, choice["reason"], failure["input"])
             call["module"] = choice.get("module", "")
     return {WITNESS_KEY: call}
+
+
+def timeout_of(witness: Any) -> float:
+    """Returns the time limit in seconds that the witness's failed call exceeded, or 0."""
+    timeout_s = _call_of(witness).get("timeout_s")
+    return timeout_s if isinstance(timeout_s, int | float) else 0.0
 
 
 def _run_selector_command(choice: PluginChosenLine | Event, reason: str, view: str) -> str:

@@ -138,6 +138,7 @@ class ChoiceJudge:
                     why=ruling.problem,
                     traceback=ruling.traceback,
                     input=encode_view(call.copy_input()),
+                    timeout_s=ruling.timeout_s,
                 )
             )
 

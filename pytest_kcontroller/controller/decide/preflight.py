@@ -29,7 +29,7 @@ def find_hanging(
                 call_with_timeout(limit_s, partial(_call, selector, reason))
         except CallTimeoutError as timeout:
             why = f"{timeout}, in the check at node start; the selector is disabled for all terms"
-            hanging[selector.name] = SelectorFailure(why, reason, timeout.stack, _view(reason))
+            hanging[selector.name] = SelectorFailure(why, reason, timeout.stack, _view(reason), timeout.limit_s)
     return hanging
 
 

@@ -17,6 +17,7 @@ class SelectorFailure(NamedTuple):
     traceback: str = ""
     trial_view: PartitionView | None = None
     """The input, if the call was the check at node start."""
+    timeout_s: float = 0.0
 
 
 def encode_view(view: PartitionView) -> str:

@@ -16,6 +16,7 @@ from pytest_kcontroller.model.history.fields import (
     Error,
     Partition,
     PluginInput,
+    PluginTimeout,
     PluginTraceback,
     Session,
     Topic,
@@ -235,6 +236,7 @@ class SelectorBadAnswer(HistoryEvent):
     reason: Annotated[str, About("the election reason")] = ""
     traceback: PluginTraceback = ""
     input: PluginInput = ""
+    timeout_s: PluginTimeout = 0.0
 
 
 @event

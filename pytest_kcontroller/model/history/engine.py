@@ -14,6 +14,7 @@ from pytest_kcontroller.model.history.fields import (
     Node,
     Op,
     PluginInput,
+    PluginTimeout,
     PluginTraceback,
     Session,
     Topic,
@@ -285,6 +286,7 @@ class StrategyBadAnswer(EngineEvent):
     why: Why
     traceback: PluginTraceback = ""
     input: PluginInput = ""
+    timeout_s: PluginTimeout = 0.0
 
 
 @event

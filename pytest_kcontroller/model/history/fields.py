@@ -18,6 +18,7 @@ BrokerEpoch = Annotated[int, About("the zxid that created the broker's registrat
 Topic = Annotated[str, About("the name of a topic")]
 Partition = Annotated[int, About("the number of a partition in its topic")]
 Point = Annotated[str, About("the name of a hold point")]
+PluginTimeout = Annotated[float, About("the time limit that the call exceeded, or 0 if it did not time out")]
 PluginTraceback = Annotated[str, About("the plugin's frames; empty for an invalid result or a repeat within a batch")]
 PluginInput = Annotated[str, About("the plugin's input as JSON text; empty for a repeat within a batch")]
 Why = Annotated[str, About("the reason, as text")]

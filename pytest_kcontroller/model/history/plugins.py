@@ -8,7 +8,15 @@ from typing import Annotated
 
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, Rank, by_topic, event
-from pytest_kcontroller.model.history.fields import Columns, Epoch, PluginInput, PluginTraceback, Topic, Why
+from pytest_kcontroller.model.history.fields import (
+    Columns,
+    Epoch,
+    PluginInput,
+    PluginTimeout,
+    PluginTraceback,
+    Topic,
+    Why,
+)
 
 Plugin = Annotated[str, About("the name of the selector or strategy")]
 Reason = Annotated[str | None, About("the election reason of a selector; null for a strategy")]
@@ -46,6 +54,7 @@ class PluginBreach(HistoryEvent):
     result: Annotated[str, About("the plugin's result, as text")]
     traceback: PluginTraceback = ""
     input: PluginInput = ""
+    timeout_s: PluginTimeout = 0.0
 
 
 @event
@@ -60,6 +69,7 @@ class PluginRuleFailed(HistoryEvent):
     why: Why
     traceback: PluginTraceback = ""
     input: PluginInput = ""
+    timeout_s: PluginTimeout = 0.0
 
 
 @event

@@ -10,9 +10,10 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from kcontroller_chaos.analysis.failed_calls import call_lines
+from kcontroller_chaos.analysis.failed_calls import call_lines, timeout_of
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.history import former
 from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.run import Run
@@ -91,6 +92,11 @@ class Failure:
     owner: str | None = None  # the `campaign` of its origin
     since: str | None = None  # the first bad revision, if it has an owner
     known_reason: str | None = None  # why the example's campaign expects it, and until when
+
+    @property
+    def timeout_s(self) -> float:
+        """The time limit that a plugin's call exceeded, or 0. A store keeps older runs as they were written."""
+        return timeout_of(json_or_none(self.witness or "")) or former.timeout_s(self.seen or "")
 
     @property
     def bug(self) -> str:

@@ -15,7 +15,6 @@ from kcontroller_reports.output.table import Cell, Table, shown
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.plugin_wording import describe_effect
 from pytest_kcontroller.model.wording import pluralize
-from pytest_kcontroller.runtime.plugin_guard import exceeded_limit
 
 
 def plugin_lines(summary: Summary) -> Table:
@@ -41,9 +40,8 @@ def _disabled_plugins(summary: Summary) -> set[tuple[str, str]]:
     """Returns the setup and name of each plugin that a timeout disabled."""
     disabled = set()
     for failure in summary.failures:
-        seen = failure.seen or ""
-        if exceeded_limit(seen) and " is disabled" in seen:
-            plugin, *_ = parse_site(failure.site)
+        plugin, rule, *_ = parse_site(failure.site)
+        if failure.timeout_s and not rule:
             disabled.add((failure.setup, plugin))
     return disabled
 

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 
+from kcontroller_chaos.history import former
 from kcontroller_chaos.search.batch_plan import batch_plans
 from kcontroller_chaos.search.spec import RunSpec
 from kcontroller_reports.aggregates.flags import passed_flags
@@ -14,7 +15,6 @@ from kcontroller_reports.aggregates.origins import history_by_site
 from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.formatting import with_plain_options
 from kcontroller_reports.output.status import failure_title
-from pytest_kcontroller.runtime.plugin_guard import SLOW_BATCH, TIMED_OUT, exceeded_limit
 from tests.tools.summaries import origin_text
 from tests.tools.team_nights import SEEDS, SITES, Bug, Commit, Job, Run
 from tests.tools.team_reports import audit_teams, group_of, history_of
@@ -240,13 +240,16 @@ def test_a_selector_that_declines_has_no_failed_call():
 @pytest.mark.parametrize(
     ("seen", "ending"),
     [
-        (f"cost failed: {TIMED_OUT} 2.5 s; it was stuck at cost.py:3", "ran out of time after 2.5 s"),
-        (f"{SLOW_BATCH}: 3 of 90 calls returned within plugin_limit_s, which is 2 s", "ran out of time after 2 s"),
+        ("cost failed: the call did not return within 2.5 s; it was stuck at cost.py:3", "ran out of time after 2.5 s"),
+        (
+            "the batch of calls is slow: 3 of 90 calls returned within plugin_limit_s, which is 2 s",
+            "ran out of time after 2 s",
+        ),
         ("cost returned 7, which is not a choice", "failed"),
     ],
 )
 def test_the_title_of_a_failed_call_gives_an_exceeded_time_limit(seen, ending):
-    title = failure_title("violated", "selector-results-valid", "cost|||", exceeded_limit(seen))
+    title = failure_title("violated", "selector-results-valid", "cost|||", former.timeout_s(seen))
     assert title == f"selector-results-valid: a call of the plugin cost {ending}"
 
 
