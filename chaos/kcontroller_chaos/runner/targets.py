@@ -105,11 +105,14 @@ def needs_session(cluster: Cluster, fault: Fault) -> bool:
 async def explain_missing_target(cluster: Cluster, target: str) -> str:
     """Returns a message suffix (": ...") that explains why no node matches `target`, or "" if the cause is unknown."""
     name, _, path = node_target(target).partition(":")
-    if name != "owner-of":
-        return ""
+    return f": {await explain_missing_owner(cluster, path)}" if name == "owner-of" else ""
+
+
+async def explain_missing_owner(cluster: Cluster, path: str) -> str:
+    """Explains why no running node owns a znode."""
     owner = await cluster.owner_of(path)
     reason = f"its owner, session {owner:#x}, belongs to no running node" if owner else "no session owns it"
-    return f": {reason}; {await cluster.describe_znodes(path)}"
+    return f"{reason}; {await cluster.describe_znodes(path)}"
 
 
 async def _leader(roles: Cluster | LoggedRoles, partition: str) -> int | None:
