@@ -81,8 +81,9 @@ def _mark_consequences(
         causes = "; ".join(f"{cause}: {reasons[cause]}" for cause in attribution.known)
         new = attribution.unexplained
         if new is None:
-            verb = "can cause" if attribution.possible_causes else "causes"
-            entry["known"] = f"{verb} {causes}" if attribution.is_cause else f"follows from {causes}"
+            if attribution.is_cause:
+                entry["relation"] = "can cause" if attribution.possible_causes else "causes"
+            entry["known"] = f"{entry.get('relation', 'follows from')} {causes}"
             entry["follows_from"] = attribution.known
             continue
 
