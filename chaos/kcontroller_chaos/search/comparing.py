@@ -263,10 +263,13 @@ def _pairs(figure: Figure, a: _Variant, b: _Variant, seeds: list[int]) -> dict[i
 def _file_notes(campaign: Campaign, a: _Variant, b: _Variant) -> list[str]:
     """Returns what has no effect in the campaign, layout and plan files. Each note names its file."""
     with environment(a.spec.env):
-        notes = [*a.spec.load_campaign().notes, *b.spec.load_campaign().notes]
+        variants = a.spec.load_campaign(), b.spec.load_campaign()
     # A variant may have rewritten the campaign's text, so its line numbers are not those of the user's file.
-    originals = {_without_location(note): note for note in campaign.ineffective}
-    return list(dict.fromkeys(originals.get(_without_location(note), note) for note in notes))
+    originals = {unlocated: note for note, unlocated in campaign.ineffective.items()}
+    notes = []
+    for variant in variants:
+        notes += [originals.get(variant.ineffective.get(note, note), note) for note in variant.notes]
+    return list(dict.fromkeys(notes))
 
 
 def _outage_notes(campaign: Campaign, a: _Variant, b: _Variant, seeds: list[int]) -> list[str]:
@@ -291,10 +294,6 @@ def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
     for key, choice in shared.items():
         if key in a.settings and key in b.settings:
             yield f"Both variants set `{key}`, so the shared choice {split_choice(choice)[0]} has no effect."
-
-
-def _without_location(note: str) -> str:
-    return note.partition(": `")[2]
 
 
 def _notes(variant: _Variant, other: _Variant, seeds: list[int], figures: Sequence[Figure]) -> Iterator[str]:

@@ -301,7 +301,7 @@ def test_a_run_has_the_notes_and_no_idle_limit_holds():
     spec = RunSpec(campaign=text, backend="sim", keep=False)
     (summary,) = InProcessExecutor().run([spec])
     assert summary.exit_code == 0
-    assert tuple(summary.notes[:3]) == spec.load_campaign().ineffective
+    assert tuple(summary.notes[:3]) == tuple(spec.load_campaign().ineffective)
     assert {"max_recovery_ms", "max_leaderless_partition_s", "max_records_lost"} <= set(summary.never_exercised)
 
 
@@ -310,7 +310,7 @@ def test_a_compared_variant_keeps_the_exemption_and_the_lines_of_the_file():
     spec = RunSpec(campaign=SHRUNK + "\n" * 9 + BASELINE + "max_records_lost = 0\n", backend="sim")
     comparison = compare(spec, {}, {"config.min.insync.replicas": 2}, [1], executor=InProcessExecutor())
     notes = tuple(note for note in comparison.notes if note.startswith(spec.file))
-    assert notes == spec.load_campaign().ineffective
+    assert notes == tuple(spec.load_campaign().ineffective)
 
 
 @pytest.mark.slow
