@@ -348,6 +348,7 @@ def test_hanging_invariant_is_unknown_and_others_still_run(write: Write, monkeyp
         entry["name"]: entry for entry in evaluate_history(History((EVENT,)), None, known.invariants)["invariants"]
     }
     assert found["dry"]["verdict"] == "unknown"
+    assert found["dry"]["timed_out"]
     assert f"Dry.check: the call did not return within {scaled(0.1):g} s; it was stuck at " in found["dry"]["seen"]
     assert (
         len(found)

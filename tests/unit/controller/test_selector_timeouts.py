@@ -67,6 +67,7 @@ def test_default_selector_takes_over_at_the_timeout(box: ControllerBox, sleepy: 
     assert [box.state(f"t-{number}").leader for number in range(3)] == [3, 2, 2]
     (bad,) = box.events("selector.bad-answer")
     assert (bad["plugin"], bad["topic"], bad["partition"]) == ("sleepy", "t", 1)
+    assert bad["timeout_s"] == 0.2
     assert bad["why"].startswith("the call did not return within 0.2 s; it was stuck at test_selector_timeouts.py:")
     assert bad["why"].endswith("; the selector is disabled for this term")
 

@@ -240,6 +240,8 @@ def test_a_failing_figure_is_unmeasured_and_changes_nothing_else(function, probl
     assert verdicts["figures"] == plain["figures"] | {"mine": None}
     (note,) = verdicts["notes"]
     assert note.startswith("unmeasured figure mine: ") and problem in note
+    (coded,) = verdicts.pop("coded_notes")
+    assert (coded["code"], coded["names"]) == ("unmeasured-figure", ["mine"])
     assert verdicts | {key: plain[key] for key in ("figures", "notes", "plugin_figures")} == plain
 
 
