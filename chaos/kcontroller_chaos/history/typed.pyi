@@ -361,6 +361,7 @@ class PluginBreachLine(Line):
     result: ReadOnly[str]
     traceback: ReadOnly[str]
     input: ReadOnly[str]
+    timeout_s: ReadOnly[float]
 
 class PluginChosenLine(Line):
     kind: ReadOnly[Literal["plugin.chosen"]]
@@ -388,6 +389,7 @@ class PluginRuleFailedLine(Line):
     why: ReadOnly[str]
     traceback: ReadOnly[str]
     input: ReadOnly[str]
+    timeout_s: ReadOnly[float]
 
 class ProcessExitedLine(Line):
     kind: ReadOnly[Literal["process.exited"]]
@@ -512,6 +514,7 @@ class SelectorBadAnswerLine(Line):
     reason: ReadOnly[str]
     traceback: ReadOnly[str]
     input: ReadOnly[str]
+    timeout_s: ReadOnly[float]
 
 class SelectorCalledLine(Line):
     kind: ReadOnly[Literal["selector.called"]]
@@ -577,6 +580,7 @@ class StrategyBadAnswerLine(Line):
     why: ReadOnly[str]
     traceback: ReadOnly[str]
     input: ReadOnly[str]
+    timeout_s: ReadOnly[float]
 
 class StrategyCalledLine(Line):
     kind: ReadOnly[Literal["strategy.called"]]
