@@ -5,7 +5,7 @@ skipped if no recorded operation produced to it.
 
 A value that no operation sent to the topic is skipped if a `command` may have written it. A `command` cannot have if it
 prints only `produce` and `consume` steps, and either prints an `invoke` for each of its records of that topic, or only
-consumes the topic.
+consumes the topic. A health check may have written any such value that does not start with a workload's id.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.history import AdminInvoke, LeaderElected, RunRecovery, WorkloadStarted
+from pytest_kcontroller.model.history import AdminInvoke, HealthChecked, LeaderElected, RunRecovery, WorkloadStarted
 from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
 
@@ -56,6 +56,8 @@ class RebalanceOnlyIfEnabled(TimedInvariant):
             t_us = event["t_us"]
             if event["reason"] != ElectionReason.PREFERRED:
                 continue
+            if any(check["since_us"] <= t_us <= check["t_us"] for check in history.of(HealthChecked)):
+                continue  # its command may have requested the election
             earlier_actions = (invoke["action"] for invoke in history.of(AdminInvoke) if invoke["t_us"] <= t_us)
             if any(not action.startswith(NOT_ELECTING) for action in earlier_actions):
                 why = "in which an admin action may have requested an election"

@@ -30,7 +30,7 @@ from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import NodeStatus
+from pytest_kcontroller.model.history import HealthChecked, NodeStatus
 from pytest_kcontroller.model.wording import abridge
 
 
@@ -98,7 +98,7 @@ class Analysis:
         def gaps_by(topic: str) -> str | None:
             if is_kafka and Settings(history).may_compact(topic):
                 return COMPACTION
-            return TRANSACTIONS if is_kafka and commands else None
+            return TRANSACTIONS if is_kafka and (commands or history.of(HealthChecked)) else None
 
         self.completed = Completed()
         ledger = Ledger(self.completed.counting(history.operations()), commands, gaps_by, is_kafka=is_kafka)

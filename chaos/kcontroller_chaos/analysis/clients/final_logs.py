@@ -24,13 +24,14 @@ from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership, Te
 from kcontroller_chaos.history.operations import FAIL, OK, PROBE
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import WorkloadStarted
+from pytest_kcontroller.model.history import HealthChecked, WorkloadStarted
 from pytest_kcontroller.wire.errors import ErrorCode
 
 TOPIC_DELETED = "the topic's deletion had begun"
 UNACKNOWLEDGED = "no record was acknowledged"
 _UNRECORDED = "its records come from a client that is not recorded"
 _UNPRINTED = "a `command` may have written records without printing a `produce` invoke"
+_OF_HEALTH_CHECK = "a health check may have written records"
 _TOMBSTONES = "a tombstone has no value that identifies it"
 _RESENDING = "a producer is not idempotent and does not record `resends`"
 _RETRYING = "a `command` may send a record twice; `max_records_duplicated` limits the copies"
@@ -50,6 +51,8 @@ class FinalLogs:
 
     def __init__(self, history: History, ledger: Ledger, causes: Causes, *, is_kafka: bool) -> None:
         self._has_commands = bool(ledger.applications)
+        self._has_health_checks = bool(history.of(HealthChecked))
+        self._workloads = {event["workload"] for event in history.of(WorkloadStarted)}
         self._order = ledger.order
         self._probed_topic = {
             event["workload"]: event["arguments"]["topic"]
@@ -85,8 +88,9 @@ class FinalLogs:
 
     def _check_partitions(self, ledger: Ledger, causes: Causes, *, is_kafka: bool) -> None:
         written_topics = {tp.topic for tp, partition in self.partitions.items() if partition.produced}
+        has_own_clients = self._has_commands or self._has_health_checks
         for tp, partition in self.partitions.items():
-            may_expire = is_kafka and (self._has_commands or causes.settings.limits_retention(tp.topic))
+            may_expire = is_kafka and (has_own_clients or causes.settings.limits_retention(tp.topic))
             if why := _why_unreadable(tp, partition, may_expire=may_expire):
                 for tally in self.tallies:
                     tally.doubt(why)
@@ -285,10 +289,14 @@ class FinalLogs:
             if value is None and self._has_commands:
                 skipped.add(_TOMBSTONES)
                 continue
-            if may_have_unprinted and not any(value in sibling.produced for sibling in siblings):
+            was_sent = any(value in sibling.produced for sibling in siblings)
+            if may_have_unprinted and not was_sent:
                 skipped.add(_UNPRINTED)
                 continue
             workload, _, _ = (value or "").partition("/")
+            if self._has_health_checks and not was_sent and workload not in self._workloads:
+                skipped.add(_OF_HEALTH_CHECK)
+                continue
             probed_topic = self._probed_topic.get(workload)
             if probed_topic and probed_topic != tp.topic:  # a probe records only the writes to its own topic
                 continue

@@ -23,11 +23,18 @@ def workload(name):
     return at(2, "workload.started", workload="w", name=name, arguments={})
 
 
+def health_check(from_s, to_s):
+    return at(to_s, "health.checked", since_us=from_s * 1_000_000)
+
+
 CAUSES = {
     "nothing": ([], VIOLATED),
     "rebalancing is enabled": ([timing({"auto.leader.rebalance.enable": True})], IDLE),
     "a user's client": ([workload("command")], IDLE),
     "a built-in client": ([workload("produce")], VIOLATED),
+    "a health check": ([health_check(19, 21)], HELD),
+    "an earlier health check": ([health_check(10, 19)], VIOLATED),
+    "a later health check": ([health_check(21, 22)], VIOLATED),
     "a plugin's action": ([admin(20, "mine")], IDLE),
     "a later action": ([admin(21, "mine")], VIOLATED),
     "an action that elects nobody": ([admin(10, "create_topic")], VIOLATED),

@@ -174,6 +174,34 @@ def test_markers_and_aborted_records_need_no_origin():
     assert (tally.checks, tally.violations, tally.skipped) == (1, 0, {})
 
 
+BESIDE_A_HEALTH_CHECK = {
+    "its records": (["a", "canary", "canary"], set()),
+    "its tombstone": (["a", None], set()),
+    "a lost record": (["canary"], {"survival"}),
+    "a duplicate": (["a", "canary", "a"], {"duplicates"}),
+    "a rejected record": (["a", "rejected"], {"origin"}),
+    "a workload's value that was never sent": (["a", "produce-0/0/7"], {"origin"}),
+}
+
+
+@table("values,violated", BESIDE_A_HEALTH_CHECK)
+def test_a_health_check_excuses_only_foreign_values(values, violated):
+    run = Run()
+    run.events.append(engine("workload.started", t_us=0, workload="produce-0", name="produce", arguments={}))
+    run.events.append(engine("health.checked", t_us=0, since_us=0))
+    run.produce("rejected", -1, outcome="fail")
+    result = analysis(run.end(*log(*values)))
+    assert {name for name in ("survival", "duplicates", "origin") if getattr(result, name).violations} == violated
+
+
+@table("events,excused", {"Kafka": ([], True), "built-in nodes": ([STATUS], False)})
+def test_a_health_check_may_leave_transaction_markers_on_kafka(events, excused):
+    run = Run()
+    run.events += [*events, engine("health.checked", t_us=0, since_us=0)]
+    run.read(0, records=[[0, 0, "a"], [2, 0, "canary"]], high_watermark=3)
+    assert bool(analysis(run).order.violations) is not excused
+
+
 def test_one_send_without_an_invoke_makes_foreign_values_a_note():
     run = Application()
     run.send("b", implied=True)
