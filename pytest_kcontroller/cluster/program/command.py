@@ -29,7 +29,7 @@ def split_command(command: str | Sequence[str], *, key: str = "command") -> tupl
     if not words or not words[0]:
         raise InvalidProgramError(key, "the command is empty", "write a program and its arguments")
     if isinstance(command, str) and (found := next(filter(_SHELL_OPERATOR.fullmatch, _quoted_words(command)), None)):
-        hint = 'wrap shell syntax in sh -c "exec ...", or quote it if it is an argument'
+        hint = f"quote it if it is an argument, or else run the command in a shell: sh -c {shlex.quote(command)}"
         raise InvalidProgramError(
             key, f"the command runs without a shell, so {found!r} would be passed as an argument", hint
         )
@@ -66,7 +66,7 @@ def shell_syntax_hint(words: Sequence[str]) -> str:
     found = next((found[0] for word in words if (found := _VARIABLE.search(word)) is not None), None)
     if found is None or Path(words[0]).name in SHELLS:
         return ""
-    return f'the command runs without a shell, so {found} is not expanded: write the path, or use sh -c "exec ..."'
+    return f"the command runs without a shell, so {found} is not expanded: write the path, or use sh -c 'COMMAND'"
 
 
 def missing_script_hint(words: Sequence[str], cwd: Path) -> str:

@@ -75,7 +75,7 @@ def test_loads_a_program(tmp_path: Path) -> None:
         *(
             (
                 SYSTEM.replace("--id", f"{word} --id"),
-                f"`system.command`: the command runs without a shell, so {word!r} would be passed as an argument\n  -> wrap",
+                f"`system.command`: the command runs without a shell, so {word!r} would be passed as an argument\n",
             )
             for word in ("|", "||", "&&", ";", "&", ">", ">>out.log", "2>&1", "2>/dev/null", "<in")
         ),

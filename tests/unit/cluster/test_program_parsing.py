@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +12,7 @@ import pytest
 
 from pytest_kcontroller.cluster.capabilities import PEERS
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program, substitute
+from pytest_kcontroller.cluster.program.command import split_command
 from pytest_kcontroller.cluster.program.templates import MAX_TEMPLATE_BYTES
 from tests.tools.required import needs_linux
 
@@ -126,3 +128,16 @@ def test_without_ports_a_named_port_belongs_to_the_program(text):
     assert substitute(program.command[2], {}) == substitute(program.env["A"], {}) == text
     assert not program.advertises
     assert "list its name in `ports`" in program.undeclared_port_hint
+
+
+@needs_linux("a user's service")
+@pytest.mark.parametrize(
+    ("command", "status"),
+    [("true && false", 1), ("false || true", 0), ("cd / ; exit 3", 3), ("""A='x y' ; test "$A" = 'x y' """, 0)],
+)
+def test_the_hint_for_shell_syntax_has_a_command_that_does_what_was_written(command, status):
+    with pytest.raises(InvalidProgramError) as failure:
+        split_command(command)
+
+    suggested = failure.value.hint.partition("in a shell: ")[2]
+    assert subprocess.run(split_command(suggested), check=False).returncode == status
