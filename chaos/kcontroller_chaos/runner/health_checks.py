@@ -5,7 +5,7 @@ from __future__ import annotations
 import errno
 import os
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
@@ -33,6 +33,9 @@ POLL_US = 20_000
 STALL_REPORT_US = 200_000
 """The time that the host watch gets to record a stall that has just ended."""
 QUOTED_BYTES = 500
+HUNG_SHARE = 1 / 3
+HUNG_FACTOR = 3
+"""After healing, an attempt has hung once it exceeds both that share of `within_s` and this multiple of the first pass."""
 NOT_EXECUTED = 127
 """The exit status with which the supervisor reports a program that it cannot execute."""
 
@@ -48,9 +51,12 @@ def check_can_run(checks: Iterable[HealthyAfterHealing], program: Program | None
 
 class _Attempt(NamedTuple):
     status: int | None
-    """None if the command was killed at the deadline."""
+    """None if the command was killed, at the deadline or because it had hung."""
     output: str
     """The end of its stdout and stderr."""
+    took_s: float
+    has_hung: bool
+    """Whether it was killed before the deadline, so that another attempt can follow."""
 
 
 class _Deadline:
@@ -87,6 +93,8 @@ class HealthChecks:
     feed: Feed
     clock: Clock
     record: Record
+    _hung_after_s: dict[str, float] = field(default_factory=dict, init=False)
+    """The time limit of one attempt, for each check that has passed before the faults."""
 
     async def run_before_faults(self) -> None:
         """Raises EnvironmentFailure if a check does not pass."""
@@ -108,7 +116,9 @@ class HealthChecks:
         owner = f"health-{check.id}" if check.id else "health"
         name = f"the health check `{printable(check.command)}`"
         launch = as_command(check).launch(self.cluster, name, check.command, owner=owner, log=owner)
-        attempt = await self._retry(launch, deadline)
+        attempt = await self._retry(launch, deadline, self._hung_after_s.get(check.name))
+        if not after_healing:
+            self._hung_after_s[check.name] = max(HUNG_SHARE * limit_s, HUNG_FACTOR * attempt.took_s)
 
         problem = "" if attempt.status == 0 else f"{name} did not pass within {limit_s:g} s: {_describe(attempt)}"
         self.record(
@@ -126,21 +136,21 @@ class HealthChecks:
             hint = hint or "fix the command, or increase `within_s` if the system needs longer to start"
             raise EnvironmentFailure(f"the system was not healthy before the first fault: {problem}", hint=hint)
 
-    async def _retry(self, launch: Launch, deadline: _Deadline) -> _Attempt:
+    async def _retry(self, launch: Launch, deadline: _Deadline, hung_after_s: float | None) -> _Attempt:
         """Returns the attempt that passed, or else the one that shows best why none did."""
-        reported = await self._attempt(launch, deadline)
-        while reported.status not in (0, None):
+        reported = await self._attempt(launch, deadline, hung_after_s)
+        while reported.has_hung or reported.status not in (0, None):
             await self.clock.sleep_us(RETRY_US)
             if await deadline.has_passed():
                 break
             began_late = deadline.is_half_over
-            attempt = await self._attempt(launch, deadline)
-            if attempt.status is None and began_late:  # it need not have hung
+            attempt = await self._attempt(launch, deadline, hung_after_s)
+            if attempt.status is None and not attempt.has_hung and began_late:  # it need not have hung
                 break
             reported = attempt
         return reported
 
-    async def _attempt(self, launch: Launch, deadline: _Deadline) -> _Attempt:
+    async def _attempt(self, launch: Launch, deadline: _Deadline, hung_after_s: float | None) -> _Attempt:
         """Runs the command once, and then kills whatever is left of it. All attempts append to one log."""
         log = launch.log
         log.touch()
@@ -149,10 +159,17 @@ class HealthChecks:
         process = await Supervised.start(
             launch.name, launch.command, log=log, cwd=launch.cwd, env=launch.env, cleanup=[launch.work]
         )
+        began_us = self.clock.now_us()
+        own_deadline = None if hung_after_s is None else _Deadline(hung_after_s, self.feed, self.clock)
+        has_hung = False
         try:
             while process.returncode is None and not _is_oversized(log) and not await deadline.has_passed():
+                if own_deadline is not None and await own_deadline.has_passed():
+                    has_hung = process.returncode is None
+                    break
                 await self.clock.sleep_us(POLL_US)
             status = process.returncode
+            took_s = (self.clock.now_us() - began_us) / 1e6
         finally:
             await shielded(process.kill())
 
@@ -160,7 +177,7 @@ class HealthChecks:
             shorten(log)
             what = f"{launch.name} has printed more than {MAX_OUTPUT_BYTES >> 20} MiB, which could fill the disk"
             raise EnvironmentFailure(what, hint="is it in a loop?")
-        attempt = _Attempt(status, _end_of(log, offset))
+        attempt = _Attempt(status, _end_of(log, offset), took_s, has_hung)
         _check_executed(launch, attempt)
         return attempt
 

@@ -132,6 +132,17 @@ def test_a_script_that_hangs_before_the_first_fault_is_ended_and_no_fault_starts
     assert [state_of(pid) for pid in pids_in(tmp_path)] == [None, None]
 
 
+@pytest.mark.slow
+def test_after_healing_a_hung_attempt_is_retried_and_a_slow_script_is_spared(tmp_path, monkeypatch):
+    monkeypatch.setenv("KC_TIMEOUT_SCALE", "1")
+    hangs_once = "sh -c 'echo >> {dir}/tries; test $(wc -l < {dir}/tries) != 2 || sleep 1000'"
+    text = BROKERS + entry(hangs_once, "within_s = 6") + entry("sleep 2.5", "within_s = 6")
+
+    result = run(text, tmp_path)
+
+    assert [found["verdict"] for found in health_of(result).values()] == ["held", "held"]
+
+
 @pytest.mark.exhaustive
 def test_a_service_holds_and_a_write_during_the_first_check_still_starts_its_fault(tmp_path):
     script = tmp_path / "health.py"
