@@ -83,7 +83,9 @@ def test_invalid_keys_are_rejected(keys, error):
 
 
 def test_sim_refuses_it():
-    with pytest.raises(NotOnThisBackend, match="use backend process"):
+    with pytest.raises(
+        NotOnThisBackend, match=r"(?s)health.toml: the invariant `healthy_after_healing`: .*use backend process"
+    ):
         check(campaign(TRUE), Options(backend="sim"))
 
 
