@@ -195,7 +195,7 @@ def test_a_stall_of_the_host_does_not_use_up_the_time(tmp_path):
 @pytest.mark.kcontroller(backend="process", nodes=1)
 def test_each_check_of_a_test_runs_the_command(kcluster, tmp_path):
     retried = healthy_after_healing("sh -c 'test -f {dir}/tried || ! touch {dir}/tried'")
-    kcluster.check(own=retried + healthy_after_healing(CORRECT))
+    kcluster.check(own=[retried, healthy_after_healing(CORRECT)])
 
     noisy = r"""sh -c 'seq 1000; printf "\033[2J<b>$WORD\377"; exit 127'"""
     with pytest.raises(InvariantError) as failure:
@@ -217,4 +217,4 @@ def test_each_check_of_a_test_runs_the_command(kcluster, tmp_path):
 @pytest.mark.kcontroller(backend="sim", nodes=1)
 def test_a_simulated_test_refuses_it(kcluster):
     with pytest.raises(NotOnThisBackend, match="cannot run a health check"):
-        kcluster.check(own=healthy_after_healing("true"))
+        kcluster.check(own=[healthy_after_healing("true")])
