@@ -21,10 +21,15 @@ def admin_id(number: int) -> str:
     return f"admin-{number}"
 
 
+def end_s(spec: FaultSpec, at_s: float) -> float:
+    """Returns the planned end of a fault that starts at `at_s`. An open end is infinite."""
+    return math.inf if spec.has_open_end else round(at_s + (spec.duration_s or 0), 6)
+
+
 def follows(campaign: Campaign) -> Mapping[str, _Ids]:
     """Maps each required, timed fault to the earlier faults that are planned to end before it, or once observed."""
     timed = [(spec, spec.at_s) for spec in campaign.faults if spec.at_s is not None and spec.when is None]
-    spans = [(spec.id, at_s, round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed if spec.until is None]
+    spans = [(spec.id, at_s, end_s(spec, at_s)) for spec, at_s in timed]
 
     def ended(at_s: float) -> _Ids:
         return tuple(other for other, from_s, to_s in spans if from_s < at_s and to_s <= at_s)
@@ -40,7 +45,7 @@ def during(campaign: Campaign) -> Mapping[str, _Ids]:
     triggers = {trigger for spec in campaign.faults for trigger in (spec.when, spec.until)}
     required = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in required if spec.at_s is not None]
-    spans = [(spec, at_s, math.inf if spec.until else round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed]
+    spans = [(spec, at_s, end_s(spec, at_s)) for spec, at_s in timed]
     admin_times = {admin_id(n): spec.at_s for n, spec in enumerate(campaign.workload) if spec.at_s is not None}
 
     def active(at_s: float) -> list[FaultSpec]:

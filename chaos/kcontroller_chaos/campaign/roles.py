@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._counted import CountedFault
+from kcontroller_chaos.faults._counted import is_on_produce
 from kcontroller_chaos.faults.drop_reply import DropReply
 from kcontroller_chaos.faults.hold_request import HoldRequest
 from pytest_kcontroller.cluster import support
@@ -36,7 +36,7 @@ def check_role(fault: Fault, target: str, controllers: Collection[int]) -> tuple
     """Returns a message and a hint if the target is a node of the wrong role for the fault."""
     if not controllers or fault.on_zookeeper:
         return None
-    if isinstance(fault, CountedFault) and fault.on_produce:
+    if is_on_produce(fault):
         return NO_BUILTIN_BROKERS
     is_controller = _is_controller(target, controllers)
     if DISKS in fault.needs and is_controller:

@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass, field
 
 from kcontroller_chaos.campaign.definition import Campaign
-from kcontroller_chaos.campaign.ordering import admin_id
+from kcontroller_chaos.campaign.ordering import admin_id, end_s
 from kcontroller_chaos.campaign.specs import FaultSpec
 from kcontroller_chaos.catalogue.limits import OUTAGE_LIMITS
 from kcontroller_chaos.catalogue.placement import GENERATED_ID_PREFIX
@@ -14,7 +14,7 @@ from kcontroller_chaos.catalogue.placement import GENERATED_ID_PREFIX
 
 @dataclass(frozen=True, slots=True)
 class Period:
-    """The times of a listed fault, without jitter. `to_s` is infinite if a trigger or a crash point decides it."""
+    """The times of a listed fault, without jitter. `to_s` is infinite for an open end or a crash point."""
 
     from_s: float
     to_s: float
@@ -75,6 +75,6 @@ def timetable_of(campaign: Campaign) -> Timetable | None:
 
 
 def _period(spec: FaultSpec, at_s: float) -> Period:
-    if spec.when is not None or spec.until is not None:
+    if spec.when is not None:
         return Period(at_s, math.inf)
-    return Period(at_s, round(at_s + (spec.duration_s or 0), 6))
+    return Period(at_s, end_s(spec, at_s))

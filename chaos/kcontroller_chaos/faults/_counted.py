@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Sequence
+from typing import TypeGuard
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._hold_points import HoldPointFault, has_exited, is_point_event, point_evidence
@@ -71,3 +72,8 @@ class CountedFault(HoldPointFault):
     def _is_hit(self, event: Event, on: Injection) -> bool:
         kind = ProduceDisturbed.kind if self.on_produce else AnswerLost.kind
         return is_point_event(event, kind, self.armed_point(on), on.node)
+
+
+def is_on_produce(fault: object) -> TypeGuard[CountedFault]:
+    """Whether this is a fault on Produce. Without a duration or `until`, it lasts until its `count` is spent."""
+    return isinstance(fault, CountedFault) and fault.on_produce

@@ -158,4 +158,4 @@ def _period_us(fault: Action, delay_us: int) -> tuple[int, int]:
 
 def _is_timed(fault: Action) -> bool:
     """Whether the schedule has the fault's start and end."""
-    return fault.at_us is not None and fault.when is None and fault.until is None
+    return fault.at_us is not None and fault.when is None and not fault.has_open_end

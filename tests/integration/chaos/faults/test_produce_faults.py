@@ -151,9 +151,20 @@ def test_a_duration_ends_the_fault_before_its_count(run: Run) -> None:
     assert lasted_s(outcome) == pytest.approx(1, abs=0.1)
 
 
-@EACH_FAULT
-def test_the_fault_ends_with_its_broker(run: Run, keys: dict[str, object]) -> None:
-    kill = table("faults", {"kind": "kill", "target": "node:0", "when": "observed:fault-0", "duration_s": 0.5})
+def test_the_plan_says_when_a_fault_without_an_end_is_healed(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    file = tmp_path / "produce.toml"
+    file.write_text(CAMPAIGN.format(duration_s=3) + producer() + fault(REJECT, count=100))
+    assert main(["campaign", "plan", str(file)]) == 0
+    assert "after 100 requests, at most 30 s" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("keys", "start"), [(DROP, {"when": "observed:fault-0"}), (REJECT, {"at_s": 2})], ids=["trigger", "time"]
+)
+def test_the_fault_ends_with_its_broker(run: Run, keys: dict[str, object], start: dict[str, object]) -> None:
+    kill = table("faults", {"kind": "kill", "target": "node:0", "duration_s": 0.5, **start})
     outcome = run(producer(), fault(keys, count=1000), kill, duration_s=5)
     assert outcome.verdict == "held", outcome.details["parts"]
     assert lasted_s(outcome) < 2
