@@ -187,6 +187,8 @@ class Draft:
             return self.draw.choice(list(self.partitions))
         least, most = RANGES.get(key.name) or (key.minimum, key.maximum)
         assert least is not None and most is not None, f"{key.name} needs an entry in RANGES"
+        if key.name == "count":
+            most = min(most, 1000)
         if key.name.endswith("_ms"):
             most = max(least, min(most, self.length_s() * 1000))
         return self.number(least, most) if key.type == "number" else round(self.number(least, most))

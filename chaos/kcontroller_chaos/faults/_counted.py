@@ -18,6 +18,8 @@ from pytest_kcontroller.model.history import AnswerLost, ProduceDisturbed
 
 PRODUCE_WAIT_S = 30.0
 """How long a fault without a duration waits for Produce requests, before KC_TIMEOUT_SCALE."""
+MAX_COUNT = 1_000_000_000
+"""More requests than a run can send."""
 NO_PRODUCE_HINT = (
     "the fault hit no Produce request, so run a producer and target its leader, as in `leader-of:orders-0`; "
     "a restart of the broker ends the fault, and `acks=0` has no response to drop"

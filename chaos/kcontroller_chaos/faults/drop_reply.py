@@ -10,7 +10,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._counted import CountedFault
+from kcontroller_chaos.faults._counted import MAX_COUNT, CountedFault
 from kcontroller_chaos.faults._hold_points import WORKLOAD
 from pytest_kcontroller.runtime.holds import PRODUCE, REPLY, REQUESTS
 
@@ -30,7 +30,7 @@ duration_s = 2
 {WORKLOAD}"""
 
     request: str = parameter(REQUESTS[0], "the API of the requests", choices=(*REQUESTS, PRODUCE))
-    count: int = parameter(1, "maximum number of responses to drop", least=1, most=1000)
+    count: int = parameter(1, "maximum number of responses to drop", least=1, most=MAX_COUNT)
 
     @property
     def on_produce(self) -> bool:

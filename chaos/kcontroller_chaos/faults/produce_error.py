@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._counted import CountedFault
+from kcontroller_chaos.faults._counted import MAX_COUNT, CountedFault
 from pytest_kcontroller.runtime.holds import PRODUCE_ERROR
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -75,7 +75,7 @@ topic = "payments"
 """
 
     error: str = parameter(ErrorCode.NOT_ENOUGH_REPLICAS.name, "Kafka's name of the error", choices=ERRORS)
-    count: int = parameter(1, "maximum number of requests to reject", least=1, most=1000)
+    count: int = parameter(1, "maximum number of requests to reject", least=1, most=MAX_COUNT)
 
     @property
     def on_produce(self) -> bool:

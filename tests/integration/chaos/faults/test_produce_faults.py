@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.faults._counted import PRODUCE_WAIT_S
+from kcontroller_chaos.faults._counted import MAX_COUNT, PRODUCE_WAIT_S
 from kcontroller_chaos.faults.produce_error import ERRORS
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.runner.run import Options, run_once
@@ -20,7 +20,7 @@ from pytest_kcontroller import KCluster
 from pytest_kcontroller.broker.replication.handlers import produce
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.controller.machines.partitions import PartitionMachine
-from pytest_kcontroller.errors import EnvironmentFailure, ProduceError
+from pytest_kcontroller.errors import EnvironmentFailure, ProduceError, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.node import requests
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -149,6 +149,22 @@ def test_a_duration_ends_the_fault_before_its_count(run: Run) -> None:
     outcome = run(producer(), fault(REJECT, count=1000, duration_s=1))
     assert outcome.verdict == "held", outcome.details["parts"]
     assert lasted_s(outcome) == pytest.approx(1, abs=0.1)
+
+
+GATE = "[thresholds]\nmax_longest_outage_s = 1\n"
+
+
+@EACH_FAULT
+@pytest.mark.parametrize("end", [{"duration_s": 2}, {"until": "observed:fault-0"}], ids=["duration_s", "until"])
+def test_a_gate_needs_the_count_of_a_fault_with_an_end(run: Run, keys: dict[str, object], end: dict[str, Any]) -> None:
+    with pytest.raises(UsageError, match=r"without `count`, \w+ hits only one request"):
+        run(producer(), fault(keys, **end), GATE)
+
+
+@pytest.mark.parametrize(("count", "violated"), [(1, set()), (MAX_COUNT, {"max_longest_outage_s"})])
+def test_a_gate_measures_the_stated_count(run: Run, count: int, violated: set[str]) -> None:
+    outcome = run(producer(), fault(REJECT, count=count, duration_s=2), GATE, duration_s=4)
+    assert outcome.violated == violated
 
 
 def test_the_plan_says_when_a_fault_without_an_end_is_healed(
