@@ -67,8 +67,11 @@ class LinkProbe:
     def to_zookeeper(self) -> bool:
         return self.pair[1] == ZOOKEEPER
 
-    async def trips(self, count: int, *, limit_us: int) -> list[int] | None:
-        """Returns the times of `count` sequential round trips, or None if one of them fails."""
+    async def trips(self, count: int, *, limit_us: int, slow_connect_us: int | None = None) -> list[int] | None:
+        """Returns the times of `count` sequential round trips, or None if one of them fails.
+
+        A connect to a node counts as the first one if it takes at least `slow_connect_us`.
+        """
         took: list[int] = []
         if self.to_zookeeper:
             for _ in range(count):
@@ -76,8 +79,13 @@ class LinkProbe:
                 took += [] if trip is None else [trip]
             return took if len(took) == count else None
 
+        connecting_us = self.on.clock.now_us()
+
         async def script(link: Connection, result: ProbeResult) -> None:
-            for _ in range(count):
+            connect_us = self.on.clock.now_us() - connecting_us
+            if slow_connect_us is not None and connect_us >= slow_connect_us:
+                took.append(connect_us)
+            while len(took) < count:
                 began_us = self.on.clock.now_us()
                 link.write(_request(0))
                 await read_frame(link)

@@ -12,7 +12,7 @@ from typing import ClassVar, Self
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._links import link_of
+from kcontroller_chaos.faults._links import BOTH, link_of
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnClient, OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
@@ -44,6 +44,8 @@ duration_s = 3
 """
     random_delay_ms: ClassVar[tuple[int, int]] = (20, 1500)
     rounds = 1
+    counts_connect: ClassVar[bool] = False
+    """Whether a delayed connect is a round trip of the probe. Only `sim` delays connects."""
 
     delay_ms: int = parameter(200, "delay in each direction", unit="ms", least=0, most=DAY_MS)
     jitter_ms: int = parameter(
@@ -60,13 +62,17 @@ duration_s = 3
     def toxic(self, stream: Stream) -> Toxic:
         return slow_toxics(self.delay_ms, self.jitter_ms, stream)[0]
 
+    @property
+    def probe_trips(self) -> int:
+        return TRIPS_WITH_JITTER if self.jitter_ms else 1
+
     async def probe(self, link: LinkProbe) -> Evidence | None:
         """Checks that a round trip takes the delay once per affected direction."""
-        count = TRIPS_WITH_JITTER if self.jitter_ms else 1
+        count = self.probe_trips
         min_us = min_delay_us(len(link.streams), self.delay_ms, self.jitter_ms)
         max_us = len(link.streams) * (self.delay_ms + self.jitter_ms) * 1000
         limit_us = count * (2 * max_us + RESPONSE_MARGIN_US)
-        trips = await link.trips(count, limit_us=limit_us)
+        trips = await link.trips(count, limit_us=limit_us, slow_connect_us=min_us if self.counts_connect else None)
         if trips is None or sum(trips) < count * min_us:
             return None
         return {"round_trip_us": min(trips)} | ({"longest_us": max(trips)} if count > 1 else {})
@@ -112,3 +118,11 @@ class LatencyData(Latency, OnData):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LatencyClient(Latency, OnClient):
     """Affects the connections of all Kafka clients to the broker. A request may be handled after its client timed out."""
+
+    counts_connect = True
+
+    @property
+    def probe_s(self) -> float:
+        """The mean time that observing takes. The fault lasts at least that long."""
+        directions = 2 if self.direction == BOTH else 1
+        return self.probe_trips * directions * self.delay_ms / 1000

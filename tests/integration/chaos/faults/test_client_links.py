@@ -18,6 +18,7 @@ from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller import Chaos, KCluster
 from pytest_kcontroller.broker.replication.handlers import produce
 from pytest_kcontroller.controller.events.topic_change import TopicChange
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from tests.tools import duty_campaigns
@@ -69,6 +70,22 @@ def slow_sends(history: History) -> Iterator[tuple[int, float]]:
             started_us[step["id"]] = step["t_us"]
         elif step["f"] == "produce" and step["t_us"] - started_us[step["id"]] > 100_000:
             yield step["partition"], started_us[step["id"]] / 1e6
+
+
+GATE = "[thresholds]\nmax_longest_outage_s = 5\n"
+
+
+@pytest.mark.simulated
+def test_one_round_trip_proves_a_delay(tmp_path: Path) -> None:
+    history = history_of(tmp_path, PRODUCER + on_clients("latency", "node:0", 1, 0.8) + GATE, duration_s=3)
+    (applied,) = history.of("fault.applied")
+    (healed,) = history.of("fault.healed")
+    assert healed["t_us"] - applied["t_us"] == pytest.approx(800_000, abs=100_000)
+
+
+def test_a_gate_refuses_a_delay_that_would_outlast_its_duration(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match=r"observing this delay takes 0\.8 s"):
+        history_of(tmp_path, PRODUCER + on_clients("latency", "node:0", 1, 0.7) + GATE)
 
 
 @pytest.mark.simulated
