@@ -23,6 +23,7 @@ from pytest_kcontroller.runtime.platforms import MACOS, USE_LINUX, require_linux
 if TYPE_CHECKING:
     from kcontroller_chaos.backends.run import BackendModule
     from kcontroller_chaos.campaign.file import Campaign
+    from kcontroller_chaos.faults import Fault
     from pytest_kcontroller.model.kafka_config import InvalidSetting
 
 
@@ -170,14 +171,28 @@ class Backend:
                 return replace(invalid, hint=with_place(invalid.hint, invalid.name, campaign.catalogue, in_config=True))
         return None
 
-    def check_has(self, needed: Iterable[Capability[object]], *, where: str = "", release: str | None = None) -> None:
-        """Raises NotOnThisBackend for the first missing capability, and names the backends that have it."""
+    def check_has(
+        self,
+        needed: Iterable[Capability[object]],
+        *,
+        where: str = "",
+        release: str | None = None,
+        faults: Iterable[type[Fault]] = (),
+    ) -> None:
+        """Raises NotOnThisBackend for the first missing capability.
+
+        The error names the backends that have it, and the first of `faults` that needs it.
+        """
         needed = tuple(needed)
         for capability in needed:
             if capability in self.lacks:
                 others = [backend.name for backend in BACKENDS if capability not in backend.lacks]
                 hint = f"use backend {' or '.join(others)}" if others else "no backend supports it"
-                raise NotOnThisBackend(f"backend {self.name!r} does not support {capability}", where=where, hint=hint)
+                what = f"backend {self.name!r} does not support {capability}"
+                if user := next((fault for fault in faults if capability in fault.needs), None):
+                    name = user.kind if user.mode is None else f"{user.kind}:{user.mode}"
+                    what += f", which the fault {name} needs"
+                raise NotOnThisBackend(what, where=where, hint=hint)
         if self.releases:
             support.check_kafka_release_has(needed, where, release)
 

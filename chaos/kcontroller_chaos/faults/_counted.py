@@ -11,7 +11,7 @@ from typing import TypeGuard
 
 from kcontroller_chaos import effects
 from kcontroller_chaos.faults._hold_points import HoldPointFault, has_exited, is_point_event, point_evidence
-from kcontroller_chaos.feed import Event
+from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.model.history import AnswerLost, ProduceDisturbed
@@ -20,7 +20,7 @@ PRODUCE_WAIT_S = 30.0
 """How long a fault without a duration waits for Produce requests, before KC_TIMEOUT_SCALE."""
 MAX_COUNT = 1_000_000_000
 """More requests than a run can send."""
-NO_PRODUCE_HINT = (
+_NO_PRODUCE_HINT = (
     "the fault hit no Produce request, so run a producer and target its leader, as in `leader-of:orders-0`; "
     "a restart of the broker ends the fault, and `acks=0` has no response to drop"
 )
@@ -70,6 +70,18 @@ class CountedFault(HoldPointFault):
             events = on.feed.events[position:]
             position += len(events)
             hits += sum(self._is_hit(event, on) for event in events)
+
+    def explain_no_produce(self, members: Sequence[Injection]) -> str:
+        """Says why a fault on Produce has hit no request."""
+        for on in members:
+            for event in on.feed.events[on.since :]:
+                if event["kind"] != ProduceDisturbed.kind or not writer_is(event["writer"], on.node):
+                    continue
+                other = event["point"].rpartition(":")[2]
+                if other != on.fault:
+                    advice = "lower its `count`, or start this fault later"
+                    return f"the overlapping fault {other} took the Produce requests, so {advice}"
+        return _NO_PRODUCE_HINT
 
     def _is_hit(self, event: Event, on: Injection) -> bool:
         kind = ProduceDisturbed.kind if self.on_produce else AnswerLost.kind

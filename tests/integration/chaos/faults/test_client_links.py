@@ -83,6 +83,11 @@ def test_one_round_trip_proves_a_delay(tmp_path: Path) -> None:
     assert healed["t_us"] - applied["t_us"] == pytest.approx(800_000, abs=100_000)
 
 
+def test_a_key_of_another_mode_is_refused_with_the_mode(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="latency has no key `peer` in mode `client`"):
+        history_of(tmp_path, on_clients("latency", "node:0", 1) + "peer = 1\n")
+
+
 def test_a_gate_refuses_a_delay_that_would_outlast_its_duration(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"observing this delay takes 0\.8 s"):
         history_of(tmp_path, PRODUCER + on_clients("latency", "node:0", 1, 0.7) + GATE)

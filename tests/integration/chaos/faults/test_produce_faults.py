@@ -202,6 +202,12 @@ def test_a_fault_that_hits_no_request_is_not_observed(run: Run, tables: list[str
     assert "the fault hit no Produce request" in missed["why"]
 
 
+def test_a_starved_fault_names_the_fault_that_took_its_requests(run: Run) -> None:
+    outcome = run(producer(rate=2), fault(REJECT, count=1000, duration_s=scaled(7)), fault(DROP, at_s=2, duration_s=1))
+    (missed,) = outcome.events("fault.not-observed")
+    assert "the overlapping fault fault-0 took the Produce requests" in missed["why"]
+
+
 @pytest.mark.slow
 @EACH_FAULT
 def test_a_late_election_is_found_during_the_fault(
@@ -277,7 +283,9 @@ def test_the_kafka_backend_refuses_the_fault(
     file = tmp_path / "produce.toml"
     file.write_text(CAMPAIGN.format(duration_s=3) + producer() + fault(keys))
     assert main(["campaign", "run", str(file), "--backend", "kafka", "--out", str(tmp_path / "runs")]) == 2
-    assert "backend 'kafka' does not support hold points" in capsys.readouterr().err
+    error = capsys.readouterr().err
+    assert "backend 'kafka' does not support hold points" in error
+    assert f"which the fault {keys['kind']} needs" in error
     assert not (tmp_path / "runs").exists()
 
 
@@ -296,3 +304,5 @@ def test_the_fixture_rejects_and_drops(kcluster: KCluster, chaos: Any) -> None:
 
     with pytest.raises(EnvironmentFailure, match="hit no Produce request"):
         chaos.inject("produce_error").heal()
+    with pytest.raises(EnvironmentFailure, match="waited for a LeaderAndIsr request"):
+        chaos.inject("drop_reply").heal()
