@@ -84,7 +84,7 @@ def _check_no_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:
         raise UsageError(what, where=str(path), hint="wait until they are complete or cancel them, and export again")
     if layout.from_kcat and (suspects := list(_find_unmarked_moves(layout, live))):
         what = (
-            "these partitions have extra replicas, and a live one is out of sync, so they seem to be moving: "
+            "these partitions have a live replica out of sync, and may have extra replicas, so they seem to be moving: "
             f"{abridge(suspects, limit=_MAX_NAMED)}"
         )
         hint = "wait and export again, or use the output of kafka-topics --describe, which marks each reassignment"
@@ -92,12 +92,18 @@ def _check_no_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:
 
 
 def _find_unmarked_moves(layout: Layout, live: LiveBrokers) -> Iterator[str]:
-    fewest = {topic: min(map(len, partitions)) for topic, partitions in layout.topics.items()}
-    for (topic, number), state in layout.states.items():
+    """Only a partition without a live lagging replica shows the replication factor, because the others may be moving."""
+
+    def lags(topic: str, number: int) -> bool:
         replicas = layout.topics[topic][number]
-        lagging = {*replicas}.difference(state.isr, live.down(replicas))
-        if lagging and len(replicas) > fewest[topic]:
-            yield f"{topic}-{number}"
+        isr = layout.states[topic, number].isr
+        return bool({*replicas}.difference(isr, live.down(replicas)))
+
+    for topic, partitions in layout.topics.items():
+        lagging = {number for number in range(len(partitions)) if lags(topic, number)}
+        settled = [replicas for number, replicas in enumerate(partitions) if number not in lagging]
+        fewest = min(map(len, settled), default=0)
+        yield from (f"{topic}-{number}" for number in sorted(lagging) if len(partitions[number]) > fewest)
 
 
 def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:

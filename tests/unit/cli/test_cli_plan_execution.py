@@ -178,6 +178,20 @@ def test_kcat_shows_a_move_as_extra_replicas_with_a_live_one_out_of_sync(capsys,
     assert ("seem to be moving: orders-0" in text) == bool(status)
 
 
+@pytest.mark.parametrize("partitions", [1, 2])
+@pytest.mark.parametrize(("replicas", "status"), [("3,4,1,2", 2), ("1,2,6", 0)], ids=["moving", "dead"])
+def test_kcat_shows_a_move_of_all_partitions_of_a_topic(capsys, partitions, replicas, status):
+    export(live=(1, 2, 3, 4, 5))
+    lines = [Path("kcat.txt").read_text(), f'  topic "moved" with {partitions} partitions:']
+    lines += [f"    partition {number}, leader 1, replicas: {replicas}, isrs: 1,2" for number in range(partitions)]
+    Path("kcat.txt").write_text("\n".join(lines))
+    drain = ["--assignment", "fewest-moves", "--brokers", "2-5", *TYPED_RACKS, "--racks", "5=b"]
+
+    text = summary(capsys, "kcat.txt", *drain, status=status)
+
+    assert ("seem to be moving: moved-0" in text) == bool(status)
+
+
 @pytest.mark.parametrize("status", [0, 1])
 def test_the_execute_command_keeps_kafkas_status_and_shows_its_error(capsys, status):
     export()
