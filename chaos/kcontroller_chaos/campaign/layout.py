@@ -62,6 +62,8 @@ class Layout:
     live_brokers: tuple[int, ...] | None = field(default=None, compare=False)
     """The brokers that were running. Like `controller`, it is None unless the file is from kcat."""
     controller: int | None = field(default=None, compare=False)
+    offline: tuple[int, ...] = field(default=(), compare=False)
+    """The brokers with an offline replica, because they or one of their disks failed. Only Confluent prints them."""
     moving: tuple[str, ...] = field(default=(), compare=False)
     """The names of the partitions that the file marks as being reassigned."""
     from_kcat: bool = field(default=False, compare=False)
@@ -124,6 +126,7 @@ def _layout(listing: Listing, path: Path) -> Layout:
         _states(listing),
         listing.live_brokers,
         listing.controller,
+        tuple(sorted(listing.offline)),
         tuple(one.name for one in listing.partitions if one.adding or one.removing),
         listing.from_kcat,
     )

@@ -67,6 +67,8 @@ class Listing:
     headers: list[TopicHeader] = field(default_factory=list)
     omitted: dict[str, dict[str, None]] = field(default_factory=dict)
     """For each kind of thing that a run does not reproduce, its occurrences."""
+    offline: set[int] = field(default_factory=set)
+    """The brokers that the field `Offline:` of some partition names."""
     live_brokers: tuple[int, ...] | None = None
     controller: int | None = None
     from_kcat: bool = False
