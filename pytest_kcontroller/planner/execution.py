@@ -9,7 +9,7 @@ from kcontroller_chaos.campaign.layout import Layout
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner.figures import changes_of
-from pytest_kcontroller.planner.live_brokers import LiveBrokers, name_brokers
+from pytest_kcontroller.planner.live_brokers import LiveBrokers, find_in_sync, name_brokers
 from pytest_kcontroller.plugin.rebalancing import Topics
 
 
@@ -60,7 +60,7 @@ class Execution:
         """Yields where the ISRs contradict the live brokers or leave them in doubt."""
         states = self._layout.states
         live = self._live
-        in_sync = {broker for state in states.values() if state.leader >= 0 for broker in state.isr}
+        in_sync = find_in_sync(self._layout)
         if contradicted := live.down(in_sync):
             yield (
                 f"the files disagree, so export them all again: {live.describe_down(contradicted)}, "

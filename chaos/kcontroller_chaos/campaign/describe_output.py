@@ -156,8 +156,10 @@ def _read_partition(record: re.Match[str], where: str, listing: Listing) -> int:
         cut_isr = last == "isr" and (isr[-1] not in partition.replicas if isr else has_leader)
         if cut_isr or (last == "removing replicas" and len(removing) < len(adding)):
             raise UsageError(f"the file seems to end within the line of {partition.name}", where=where, hint=_CUT)
+    offline = _ids(fields.get("offline", ""))
+    listing.offline.update(offline)
     for what, applies, occurrence in (
-        (OFFLINE, not has_leader or _ids(fields.get("offline", "")), partition.name),
+        (OFFLINE, not has_leader or offline, partition.name),
         (LEADERS, has_leader and record["leader"] != str(partition.replicas[0]) and not adding, partition.name),
         (SHRUNK, any(broker not in isr and broker not in adding for broker in partition.replicas), partition.name),
         (MOVING, adding or removing, partition.name),

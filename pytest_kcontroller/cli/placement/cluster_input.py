@@ -13,7 +13,7 @@ from pytest_kcontroller.cli.placement.brokers import Racks, combine_brokers, par
 from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.wording import abridge
-from pytest_kcontroller.planner.live_brokers import LiveBrokers
+from pytest_kcontroller.planner.live_brokers import LiveBrokers, find_in_sync
 from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
 _MAX_NAMED = 5
@@ -68,13 +68,18 @@ def read_cluster(args: argparse.Namespace) -> ClusterInput:
 
 
 def live_brokers(path: Path, layout: Layout, racks: Racks) -> LiveBrokers:
-    """Returns the lists of live brokers in both inputs. Several values of `--racks` add up to one list."""
+    """Returns the lists of live brokers in both inputs. Several values of `--racks` add up to one list.
+
+    Without a list, a broker with an offline replica is down, unless an ISR shows that only one of its disks failed.
+    """
     lists = {}
     if layout.live_brokers is not None:
         lists[str(path)] = set(layout.live_brokers)
     if racks.live_brokers:
         lists[" and ".join(racks.live_brokers)] = set[int]().union(*racks.live_brokers.values())
-    return LiveBrokers(lists)
+    if lists:
+        return LiveBrokers(lists)
+    return LiveBrokers({}, offline={str(path): set(layout.offline) - find_in_sync(layout)})
 
 
 def _check_no_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:

@@ -128,6 +128,41 @@ def test_a_plan_that_names_a_dead_broker_is_refused(capsys):
     assert not Path("plan.json").exists()
 
 
+def mark_offline(broker):
+    """Adds Confluent's field `Offline:` to each partition that has `broker` as a replica, but not in its ISR."""
+    lines = []
+    for line in Path("topics.txt").read_text().splitlines():
+        replicas, isr = line.partition("Replicas:")[2].split("Isr:")
+        is_offline = str(broker) in replicas and str(broker) not in isr
+        lines.append(f"{line} Offline: {broker if is_offline else ''}\n")
+    Path("topics.txt").write_text("".join(lines))
+
+
+def test_a_broker_that_the_layout_calls_offline_can_only_be_drained(capsys):
+    export(live=(1, 3, 4))
+    mark_offline(2)
+    plan = ["topics.txt", *TYPED_RACKS, "--assignment", "fewest-moves", "--brokers"]
+
+    assert "dead broker (broker 2 is down, according to topics.txt)" in summary(capsys, *plan, "2,3,4", status=2)
+    drain = summary(capsys, *plan, "1,3,4,5", "--racks", "5=a")
+    assert "--execute >> plan.json.log" in drain and "copying is unlimited" in drain
+
+
+@pytest.mark.parametrize("evidence", ["an ISR", "a list"])
+def test_a_broker_with_a_failed_disk_is_not_down(capsys, evidence):
+    export()
+    Path("racks.txt").rename("all.txt")
+    export(live=(1, 3, 4))
+    if evidence == "an ISR":
+        Path("topics.txt").write_text(Path("topics.txt").read_text().replace("Isr: 1,3\n", "Isr: 1,3,2\n"))
+    mark_offline(2)
+    racks = TYPED_RACKS if evidence == "an ISR" else ["--racks", "all.txt"]
+
+    text = summary(capsys, "topics.txt", *racks, *DRAIN)
+
+    assert "--execute --throttle" in text and "broker 2 is down" not in text
+
+
 @pytest.mark.parametrize(
     ("in_layout", "in_racks", "note"),
     [
