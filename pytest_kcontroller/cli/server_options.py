@@ -19,7 +19,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--toxiproxy",
         metavar="SERVER",
         help="toxiproxy server to use: embedded, path, container[=IMAGE] or a URL "
-        "(default: $KCONTROLLER_TOXIPROXY, else toxiproxy-server on PATH, else embedded)",
+        "(default: $KCONTROLLER_TOXIPROXY, else embedded)",
     )
     add(
         "--node-base",

@@ -5,8 +5,7 @@ KCONTROLLER_TOXIPROXY takes these values:
     http://HOST:PORT      an existing server; KCONTROLLER_TOXIPROXY_URL is equivalent
     path                  `toxiproxy-server` from the path
     container[=IMAGE]     a container on the host network
-    embedded              this package's implementation
-    (unset)               `toxiproxy-server` if it is on the path, otherwise embedded
+    embedded              this package's implementation; the default, because only it cuts a link completely
 """
 
 from __future__ import annotations
@@ -41,14 +40,10 @@ def parse_choice(text: str) -> ServerChoice:
     kind, _, image = text.partition("=")
     if kind == "container":
         return ServerChoice("container", image or IMAGE)
-    if text == "embedded":
+    if text in ("", "embedded"):
         return ServerChoice("embedded")
     if text == "path":
         return ServerChoice("path", shutil.which(BINARY) or BINARY)
-    if not text:
-        return (
-            ServerChoice("path", binary) if (binary := shutil.which(BINARY)) is not None else ServerChoice("embedded")
-        )
     if urlsplit(text).scheme in ("http", "https") and urlsplit(text).hostname:
         return ServerChoice("url", text.rstrip("/"))
     raise ValueError("must be embedded, path, container, container=IMAGE or http://HOST:PORT")

@@ -17,6 +17,7 @@ from pytest_kcontroller.cluster.network.links import ZOOKEEPER, Links
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.proxy.server import start_server
+from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zk_proxy.proxies import Proxies
 from pytest_kcontroller.model.cluster import Address
@@ -338,6 +339,7 @@ async def test_server_that_exits_immediately_is_a_start_error(tmp_path: Path, mo
     binary.write_text("#!/bin/sh\necho no luck today\nexit 4\n")
     binary.chmod(0o755)
     monkeypatch.setenv("PATH", str(binary.parent), prepend=":")
+    monkeypatch.setenv(CHOICE_VARIABLE, "path")
     with pytest.raises(StartError, match="exited with status 4") as caught:
         await Links.start({0: (Address("127.0.0.1", 1),)}, log=tmp_path / "log", seed=0)
     assert "no luck today" in str(caught.value)

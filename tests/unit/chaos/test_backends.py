@@ -115,11 +115,13 @@ def test_docker_rejects_a_proxy_server_outside_its_network(
 
 
 @pytest.mark.usefixtures("no_proxies_named")
-def test_docker_ignores_a_toxiproxy_binary_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_toxiproxy_binary_on_the_path_is_not_the_default(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     binary = tmp_path / BINARY
     binary.touch(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert (configured_server(), proxy_server_choice()) == (ServerChoice("path", str(binary)), ServerChoice("embedded"))
+    assert configured_server() == proxy_server_choice() == ServerChoice("embedded")
+    monkeypatch.setenv(CHOICE_VARIABLE, "path")
+    assert configured_server() == ServerChoice("path", str(binary))
 
 
 @needs_linux("the docker backend")

@@ -56,20 +56,20 @@ def disk_mount(node: int) -> Path:
 
 
 def proxy_server_choice() -> ServerChoice:
-    """Returns the Toxiproxy server to run in the network, ignoring any binary on PATH.
+    """Returns the Toxiproxy server to run in the network.
 
-    Raises NotOnThisBackend if the user explicitly chose a URL or a local binary.
+    Raises NotOnThisBackend if the user chose a URL or a local binary.
     """
     choice = configured_server()
-    variable = next((name for name in (CHOICE_VARIABLE, URL_VARIABLE) if os.environ.get(name)), None)
-    if variable is not None and choice.kind in ("url", "path"):
+    if choice.kind in ("url", "path"):
+        variable = CHOICE_VARIABLE if os.environ.get(CHOICE_VARIABLE) else URL_VARIABLE
         server = "an external Toxiproxy server" if choice.kind == "url" else "a local Toxiproxy binary"
         raise NotOnThisBackend(
             f"nodes in containers need their proxies inside the Docker network, so they cannot use {server}",
             where=f"${variable}",
             hint=f"unset it, or set ${CHOICE_VARIABLE} to container or embedded (--kc-toxiproxy)",
         )
-    return ServerChoice("embedded") if choice.kind == "path" else choice
+    return choice
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
