@@ -135,6 +135,8 @@ class Comparison:
     """Limits of the comparison, such as a plugin that was never called."""
     shortfalls: tuple[Shortfall, ...] = ()
     """Where the runs of a compared pair did unequal work."""
+    unused: tuple[str, ...] = ()
+    """A message for each named plugin, invariant or limit that no run used, and that `may_be_unused` does not accept."""
 
     def exception_rate(self, figure: FigureComparison) -> float | None:
         """If all pairs have the same difference, returns the largest share of seeds that may have another. Else None.
@@ -158,6 +160,11 @@ class Comparison:
 
     @property
     def exit_code(self) -> ExitCode:
-        """The exit status of `kcontroller compare`. It depends on the verdicts, and not on which variant is better."""
+        """The exit status of `kcontroller compare`: by the verdicts and `unused`, and not by which variant is better."""
+        return self.runs_exit_code or (ExitCode.UNKNOWN if self.unused else ExitCode.OK)
+
+    @property
+    def runs_exit_code(self) -> ExitCode:
+        """The exit status by the verdicts alone. A run that failed may have ended before it used anything."""
         codes = [exit_code(run.verdict) for run in self.excluded if run.verdict != NOTHING_TESTED]
         return worst_exit_code([*codes, ExitCode.OK if self.pairs else ExitCode.UNKNOWN])

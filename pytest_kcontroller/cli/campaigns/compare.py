@@ -115,7 +115,7 @@ def run(args: argparse.Namespace) -> int:
             return ExitCode.VIOLATED
         document["comparison"] = storage.to_document(comparison)
         _print(comparison, screen)
-        status = comparison.exit_code or judge_usage(usage, "compare", screen)
+        status = comparison.runs_exit_code or judge_usage(usage, "compare", screen)
         if args.out:
             _save(comparison, args.out, screen)
         return status

@@ -180,6 +180,6 @@ def test_a_stored_comparison_keeps_its_shortfalls_and_an_older_one_opens(tmp_pat
     file = tmp_path / storage.FILE
     assert storage.read_comparison(file) == comparison
     older = json.loads(file.read_text())
-    del older["shortfalls"], older["figures"][0]["withheld"], older["figures"][0]["exception_rate"]
+    del older["shortfalls"], older["unused"], older["figures"][0]["withheld"], older["figures"][0]["exception_rate"]
     file.write_text(json.dumps(older))
     assert storage.read_comparison(file) == compared({"leader_moves": (7, 1)})
