@@ -22,6 +22,7 @@ from kcontroller_chaos.evaluation.figures import FIGURES, UNCOMPARED
 from kcontroller_chaos.evaluation.final_balance import FinalImbalance
 from kcontroller_chaos.evaluation.plugin_calls import total_by_plugin, total_calls
 from kcontroller_chaos.evaluation.recovery import SKIPPED
+from kcontroller_chaos.evaluation.usage import Usage
 from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.runner.run import setting_notes
 from kcontroller_chaos.runner.unused import NO_SELECTOR_NOTE
@@ -147,10 +148,12 @@ def compare(
         first.planning = planning_campaign(spec, campaign, a)
         second.planning = planning_campaign(spec, campaign, b)
     excluded = []
+    usage = Usage()
     with or_default(executor) as chosen, closing(chosen.run(_specs(first, second, seeds))) as runs:
         for run in runs:
             variant = _variant_of(run, first, second)
             variant.add(run)
+            usage.add(run.uses)
             if not _is_comparable(run):
                 excluded.append(_excluded(run, variant, _command(run, variant, spec, first.settings, second.settings)))
             on_run(run)
@@ -189,6 +192,7 @@ def compare(
             *_notes(second, first, held, figures),
         ),
         shortfalls=unequal,
+        unused=tuple(unused.message for unused in usage.failures()),
     )
 
 

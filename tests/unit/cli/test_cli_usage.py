@@ -11,7 +11,7 @@ import pytest
 from kcontroller_chaos.campaign.sequences import in_turns
 from kcontroller_chaos.evaluation.usage import Usage, uses_of
 from kcontroller_chaos.runner.named import named_in
-from kcontroller_chaos.search import RunSpec
+from kcontroller_chaos.search import InProcessExecutor, RunSpec, compare
 from pytest_kcontroller.cli import main
 from tests.tools.campaign_texts import HOLDS, SIM
 from tests.tools.programs import run_pytest
@@ -175,3 +175,16 @@ def test_taking_turns_keeps_the_runs_of_a_shard(command):
 def test_turns_go_on_after_a_part_has_ended():
     assert "".join(in_turns(["abc", "", "A", "12"])) == "aA1b2c"
     assert in_turns([range(10**15), range(2)])[-1] == 10**15 - 1
+
+
+@pytest.mark.parametrize(("accepted", "status"), [("", 4), ('"least-loaded"', 0)])
+def test_a_comparison_has_the_status_of_the_command(command, accepted, status):
+    text = f"{TWO_SEEDS}[thresholds]\nmay_be_unused = [{accepted}]\n"
+    of_command, output = command("compare --seeds 1..2 --jobs 1 --b selectors.offline=least-loaded", c=text)
+    spec = RunSpec.from_file("c.toml", backend="sim")
+
+    comparison = compare(spec, {}, {"selectors.offline": "least-loaded"}, [1, 2], executor=InProcessExecutor())
+
+    assert comparison.exit_code == of_command == status
+    assert (f"unknown: {NEVER_CALLED}" in output) == bool(status)
+    assert [message.partition("\n")[0] for message in comparison.unused] == [NEVER_CALLED] * bool(status)
