@@ -8,6 +8,7 @@ from typing import Protocol
 from pyspark.sql import DataFrame
 
 from kcontroller_chaos.comparison.result import Comparison
+from pytest_kcontroller.errors import UsageError
 
 MAX_REMARKS = 50
 
@@ -44,3 +45,10 @@ class Findings:
     comparisons: tuple[Comparison, ...]
     remarks: tuple[str, ...]
     more_remarks: int = 0
+
+
+def check_summary_name(name: str, where: str) -> None:
+    """Raises UsageError if Spark cannot read a shard summary of this name. A dot hides a file on purpose."""
+    if not name.startswith(".") and (name.startswith("_") or ":" in name):
+        what = "Spark cannot read a shard summary whose name starts with _ or has a colon"
+        raise UsageError(what, where=where, hint="rename the file")

@@ -10,7 +10,7 @@ from pathlib import Path
 from pyspark.sql import DataFrame, SparkSession
 
 from kcontroller_reports.inputs import scan, walk
-from kcontroller_reports.inputs.findings import MAX_REMARKS, Findings, SummaryFile
+from kcontroller_reports.inputs.findings import MAX_REMARKS, Findings, SummaryFile, check_summary_name
 from kcontroller_reports.inputs.frames import ddl, small_frame
 from kcontroller_reports.inputs.run_files import RunFiles, read_partition
 
@@ -49,7 +49,7 @@ class _ManyRuns:
 
 
 def find_local(spark: SparkSession, paths: Sequence[Path]) -> Findings:
-    """Raises UsageError if one of the paths is neither a readable directory nor a shard summary."""
+    """Raises UsageError if one of the paths is neither a readable directory nor a shard summary that Spark reads."""
     scan.check_directories(paths)
     found, folders = walk.expand(paths, scan.DRIVER_LIMIT)
     if folders:
@@ -90,7 +90,9 @@ def _tasks(spark: SparkSession, runs: int) -> int:
 
 
 def _summaries(found: Sequence[walk.Found]) -> tuple[SummaryFile, ...]:
-    files = (entry for entry in found if entry.kind == walk.SUMMARY)
+    files = [entry for entry in found if entry.kind == walk.SUMMARY]
+    for entry in files:
+        check_summary_name(Path(entry.path).name, entry.shown)
     return tuple(SummaryFile(f"file://{entry.path}", entry.shown, entry.source, _size(entry.path)) for entry in files)
 
 

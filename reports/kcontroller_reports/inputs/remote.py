@@ -14,9 +14,9 @@ from pyspark.sql import DataFrame, SparkSession
 from kcontroller_chaos.comparison import storage
 from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_chaos.history.shard_summary import SUFFIX, CorruptSummaryError
-from kcontroller_reports.inputs.findings import MAX_REMARKS, Findings, SummaryFile
+from kcontroller_reports.inputs.findings import MAX_REMARKS, Findings, SummaryFile, check_summary_name
 from kcontroller_reports.inputs.scan import no_runs
-from kcontroller_reports.inputs.walk import UNREADABLE_NAME
+from kcontroller_reports.inputs.walk import HIDDEN_NAME
 from kcontroller_reports.spark.filesystem import Location, strings
 from pytest_kcontroller.errors import UsageError
 
@@ -62,12 +62,16 @@ def find_remote(spark: SparkSession, top: Location) -> Findings:
     """Lists the files below `top` once, without reading the runs. Raises UsageError."""
     if not top.exists():
         raise UsageError("there is no such directory", where=str(top), hint="pass directories that contain runs")
+    if top.name.endswith(SUFFIX) and not top.is_dir():
+        check_summary_name(top.name, str(top))
     entries = top.list()  # names a missing permission more clearly than Spark
     names = f"{{run.json,verdicts.json,{storage.FILE},*{SUFFIX}}}"
     reader = spark.read.format("binaryFile").options(**top.options, recursiveFileLookup=True, pathGlobFilter=names)
     files = reader.load(top.url)
     listed = _listed(files)
     hidden, unreadable = _find_hidden(entries, listed) if top.is_dir() else ([], [])
+    for file in unreadable:
+        check_summary_name(file.name, str(file))
     if hidden:  # Spark reads a hidden directory only if it is named
         files = reader.load([top.url, *(directory.url for directory in hidden)])
         listed = _listed(files)
@@ -91,7 +95,7 @@ def find_remote(spark: SparkSession, top: Location) -> Findings:
     incomplete = counts.get(False, 0)
     shown = folders.where("not is_run").orderBy("location").take(MAX_REMARKS) if incomplete else []
     remarks = [f"{row['location']}: looks like a run but has no run.json; skipped" for row in shown]
-    remarks += [f"{file}: {UNREADABLE_NAME}" for file in unreadable]
+    remarks += [f"{file}: {HIDDEN_NAME}" for file in unreadable]
     if not count and not others:
         remarks.append(no_runs(top))
     comparisons = []

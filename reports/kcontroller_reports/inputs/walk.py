@@ -17,7 +17,7 @@ COMPARISON = "comparison"
 REMARK = "remark"
 REPEATED = "repeated"
 COMPARISON_FILE = "comparison.json"
-UNREADABLE_NAME = "Spark cannot read a file whose name starts with . or _ or has a colon; skipped"
+HIDDEN_NAME = "its name starts with a dot; skipped"
 
 
 class Folder(NamedTuple):
@@ -139,8 +139,8 @@ def _is_dir(entry: os.DirEntry[str]) -> bool:
 
 
 def _summary(folder: Folder, name: str) -> Found:
-    if name.startswith((".", "_")) or ":" in name:
-        return _remark(folder, name, UNREADABLE_NAME)
+    if name.startswith("."):  # such as macOS's ._NAME
+        return _remark(folder, name, HIDDEN_NAME)
     found = _found(folder, name, SUMMARY)
     return found._replace(source=f"{_printable(found.path)} {_state(found.path)}")
 

@@ -16,6 +16,7 @@ from kcontroller_reports.inputs import scan
 from kcontroller_reports.inputs.pack import pack
 from kcontroller_reports.inputs.read import Sources, find_sources, read_rows, reading_errors
 from kcontroller_reports.inputs.remote import find_remote
+from kcontroller_reports.inputs.walk import HIDDEN_NAME
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
 from tests.tools.run_inputs import FORMAT_1, STORED, stored_run
@@ -82,6 +83,23 @@ def test_executors_find_and_read_the_same(spark: Any, runs: Path, expected: Any,
     assert rows_of(many) == expected
     for sources in (few, many):
         assert list(rows_of(sources, skip=sources.ids.where("source not like '%/c/held %'"))) == ["held"]
+
+
+@pytest.mark.parametrize("name", ["_a", "2027-01-05T12:00"])
+def test_a_summary_that_spark_cannot_read_is_an_error(spark: Any, tmp_path: Path, name: str) -> None:
+    (tmp_path / f"{name}{SUFFIX}").write_bytes(gzip.compress(FORMAT_1.encode()))
+    with pytest.raises(UsageError, match=f"{name}{SUFFIX}: Spark cannot read"):
+        find_sources(spark, [tmp_path])
+
+
+def test_at_a_url_only_a_dot_hides_a_summary(spark: Any, tmp_path: Path) -> None:
+    stored_run(tmp_path / "held")
+    (tmp_path / f"._a{SUFFIX}").touch()
+    assert [remark.rpartition(": ")[2] for remark in at_url(spark, tmp_path).remarks] == [HIDDEN_NAME]
+    (file := tmp_path / f"_a{SUFFIX}").touch()
+    for given in (tmp_path, file):
+        with pytest.raises(UsageError, match=f"/_a{SUFFIX}: Spark cannot read"):
+            at_url(spark, given)
 
 
 def test_file_sources_read_the_same(spark: Any, runs: Path, expected: Any) -> None:

@@ -18,7 +18,7 @@ from pyspark.sql import SparkSession
 from kcontroller_chaos.history.shard_summary import SUFFIX
 from kcontroller_reports.inputs.read import find_sources, read_rows
 from kcontroller_reports.inputs.scan import DRIVER_LIMIT
-from kcontroller_reports.inputs.walk import UNREADABLE_NAME
+from kcontroller_reports.inputs.walk import HIDDEN_NAME
 from kcontroller_reports.report import write_report
 from kcontroller_reports.spark.cluster import EXECUTOR_TIMEOUT, check_executors
 from kcontroller_reports.spark.filesystem import Location
@@ -101,14 +101,14 @@ class TestWithLocalSession:
             (shard := tmp_path / "shards" / name).mkdir(parents=True)
             (shard / f"a{SUFFIX}").write_bytes(gzip.compress(FORMAT_1.replace("seed-7", f"seed-{seed}").encode()))
         copy_runs(tmp_path / "shards/_kept", range(3, 4))
-        (tmp_path / f"shards/_hidden{SUFFIX}").touch()
+        (tmp_path / f"shards/.hidden{SUFFIX}").touch()
         (Location.of(hdfs) / "shards").upload(tmp_path / "shards")
 
         sources = find_sources(spark, [Location.of(hdfs) / "shards"])
 
         assert (len(sources.summaries), sources.directories) == (3, 1)
         assert read_rows(spark, sources).where("damage is null").count() == 4
-        assert sources.remarks == (f"{hdfs}/shards/_hidden{SUFFIX}: {UNREADABLE_NAME}",)
+        assert sources.remarks == (f"{hdfs}/shards/.hidden{SUFFIX}: {HIDDEN_NAME}",)
 
     @pytest.mark.parametrize("is_local", [True, exhaustive(False)])
     def test_location_operations(self, spark, request, tmp_path, is_local):

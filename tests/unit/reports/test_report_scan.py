@@ -107,6 +107,10 @@ def test_fields_are_checked_only_if_the_run_did_not_hold(
     assert len(find_runs([tmp_path]).remarks) == if_held
 
 
-def test_summary_that_spark_would_ignore_gets_a_remark(tmp_path: Path) -> None:
-    (tmp_path / "_a.runs.jsonl.gz").touch()
-    assert "Spark cannot read a file whose name starts with . or _" in find_runs([tmp_path]).remarks[0]
+def test_only_a_summary_whose_name_starts_with_a_dot_is_skipped(tmp_path: Path) -> None:
+    hidden, *others = (tmp_path / f"{name}.runs.jsonl.gz" for name in ("._a", "12:00", "_a"))
+    for file in (hidden, *others):
+        file.touch()
+    found = find_runs([tmp_path])
+    assert found.remarks == (f"{hidden}: its name starts with a dot; skipped",)
+    assert found.summaries == tuple(others)
