@@ -7,6 +7,7 @@ from types import MappingProxyType
 from typing import Any, NoReturn
 
 from pytest_kcontroller.model.declared import declared_attribute
+from pytest_kcontroller.model.plugin_defaults import plugin_defaults
 from pytest_kcontroller.model.topic_config import format_config
 
 Config = Mapping[str, str]
@@ -44,15 +45,21 @@ class Unavailable(Mapping[Any, Any]):
 
 
 class _Undeclared(Unavailable):
-    """Only a lookup raises, because a plugin that walks all fields of its input has not requested the config."""
+    """With the plugin defaults of 1.3, only a lookup raises."""
 
     __slots__ = ()
 
     def __iter__(self) -> Iterator[str]:
+        self._check_iterable()
         return iter(())
 
     def __len__(self) -> int:
+        self._check_iterable()
         return 0
+
+    def _check_iterable(self) -> None:
+        if plugin_defaults().iterating_undeclared_config_raises:
+            self._fail()
 
     def __bool__(self) -> bool:
         return True  # so that `(config or {}).get(key)` raises too

@@ -16,6 +16,8 @@ class PluginDefaults:
     """Whether a `RankingSelector` gives Kafka's result in a preferred election whose candidates all rank equally."""
     undeclared_log_ends_raise: bool
     """Whether reading `log_ends` without `needs_log_ends` raises. Otherwise they are empty."""
+    iterating_undeclared_config_raises: bool
+    """Whether iterating over `config` without `needs_config` raises, as a lookup does. Otherwise it finds nothing."""
     misspellings_raise: bool
     """Whether a selector or strategy with a misspelt attribute is refused.
 
@@ -25,10 +27,18 @@ class PluginDefaults:
 
 BY_RELEASE = {
     "1.3": PluginDefaults(
-        take_turns=False, equal_ranks_follow_kafka=False, undeclared_log_ends_raise=False, misspellings_raise=False
+        take_turns=False,
+        equal_ranks_follow_kafka=False,
+        undeclared_log_ends_raise=False,
+        iterating_undeclared_config_raises=False,
+        misspellings_raise=False,
     ),
     "2.0": PluginDefaults(
-        take_turns=True, equal_ranks_follow_kafka=True, undeclared_log_ends_raise=True, misspellings_raise=True
+        take_turns=True,
+        equal_ranks_follow_kafka=True,
+        undeclared_log_ends_raise=True,
+        iterating_undeclared_config_raises=True,
+        misspellings_raise=True,
     ),
 }
 """The values of the setting `plugin_defaults`."""

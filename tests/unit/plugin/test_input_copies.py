@@ -11,6 +11,7 @@ import yaml
 
 from pytest_kcontroller.model.cluster_view import inputs_read, were_topics_read
 from pytest_kcontroller.model.config_input import UNDECLARED, UnavailableInputError
+from pytest_kcontroller.model.plugin_defaults import defaults_of
 from pytest_kcontroller.plugin.rebalancing import rebalance
 from pytest_kcontroller.testing import assignment_request, partition_view, seeded_draw
 
@@ -26,9 +27,9 @@ def walk(value):
 
 
 @pytest.mark.parametrize("dump", [json.dumps, yaml.safe_dump])
-@pytest.mark.parametrize("convert", [walk, asdict, astuple])
-def test_a_request_can_be_serialised(convert, dump):
-    assert "audit" in dump(convert(assignment_request([1, 2], **INPUTS)))
+@pytest.mark.parametrize(("convert", "config"), [(walk, {}), (asdict, UNDECLARED), (astuple, UNDECLARED)])
+def test_a_request_can_be_serialised(convert, config, dump):
+    assert "audit" in dump(convert(assignment_request([1, 2], **INPUTS | {"config": config})))
 
 
 def test_asdict_keeps_the_attributes_of_a_partition():
@@ -41,7 +42,7 @@ def test_asdict_accepts_a_built_view_without_the_read_only_fields_of_0_6_0():
 
 
 def test_walking_a_view_does_not_read_the_cluster():
-    view = partition_view([1, 2], **INPUTS)
+    view = partition_view([1, 2], topics=INPUTS["topics"])
     document = json.loads(json.dumps(walk(view)))
     assert document["config"] == document["cluster"] == {}
     assert not inputs_read(view.cluster)
@@ -60,6 +61,16 @@ def test_a_read_through_a_copy_of_the_cluster_is_recorded(duplicate):
 def test_a_lookup_in_an_undeclared_config_raises(look_up):
     with pytest.raises(UnavailableInputError, match="needs_config"):
         look_up(UNDECLARED)
+    with defaults_of("1.3"), pytest.raises(UnavailableInputError, match="needs_config"):
+        look_up(UNDECLARED)
+
+
+@pytest.mark.parametrize("read", [dict, list, len, walk, lambda config: {**config}, lambda config: [*config.values()]])
+def test_an_undeclared_config_is_empty_only_for_a_stored_run_of_1_3(read):
+    with pytest.raises(UnavailableInputError, match="needs_config"):
+        read(UNDECLARED)
+    with defaults_of("1.3"):
+        assert read(UNDECLARED) == read({})
 
 
 @pytest.mark.parametrize("duplicate", [copy, deepcopy, replace])
