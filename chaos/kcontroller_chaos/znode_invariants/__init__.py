@@ -12,6 +12,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.after_healing import ExistsAfterHealing, OwnedAfterHealing
 from kcontroller_chaos.znode_invariants.claimants import OneClaimant
 from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
@@ -173,6 +174,13 @@ def healthy_after_healing(
     """
     keys = {"command": command, "env": dict(env or {}), "directory": os.fspath(directory), "id": id}
     return _create("healthy_after_healing", within_s=_seconds(within), **keys)
+
+
+def entry_name(invariant: Invariant) -> str:
+    """Returns the name of the first invariant of the same entry. `one_owner` has two, and one exercised is enough."""
+    if isinstance(invariant, OneClaimant):
+        return OneOwner(**invariant.parameters).name
+    return invariant.name
 
 
 def _create(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:
