@@ -13,6 +13,7 @@ from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, parameter
+from pytest_kcontroller.cluster.program.command import separator_problem
 from pytest_kcontroller.model.history import HealthChecked
 
 T = TypeVar("T", bound=Invariant)
@@ -48,6 +49,8 @@ class HealthyAfterHealing(ZnodeInvariant):
     def parameter_error(self) -> tuple[str, str, str] | None:
         if not isinstance(self.command, str):
             return "command", f"{self.command!r} is not a string", "write the command line as one string"
+        if problem := separator_problem(self.command):  # the check would hold without its later commands
+            return "command", *problem
         if not isinstance(self.id, str) or not _ID.fullmatch(self.id):
             return "id", f"{self.id!r} is not a valid id", "use up to 100 letters, digits and hyphens"
         return None

@@ -17,6 +17,8 @@ SHELLS = ("sh", "bash", "dash", "zsh")
 _VARIABLE = re.compile(r"\$\{?[A-Za-z_]\w*\}?|^~(?=/|$)")
 _SHELL_OPERATOR = re.compile(r"[|&;]|\|\||&&|\|&|;;|\d*[<>].*|&>.*", re.DOTALL)
 """Matches a shell operator or redirection."""
+_QUOTED = re.compile(r"""\\.|'[^']*+'|"(?:\\.|[^"\\])*+\"""", re.DOTALL)
+_SEPARATOR = re.compile(r"&&|\|\|?|;")
 SCRIPTS = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".php", ".sh", ".jar")
 
 
@@ -29,12 +31,22 @@ def split_command(command: str | Sequence[str], *, key: str = "command") -> tupl
     if not words or not words[0]:
         raise InvalidProgramError(key, "the command is empty", "write a program and its arguments")
     if isinstance(command, str) and (found := next(filter(_SHELL_OPERATOR.fullmatch, _quoted_words(command)), None)):
-        hint = f"quote it if it is an argument, or else run the command in a shell: sh -c {shlex.quote(command)}"
-        raise InvalidProgramError(
-            key, f"the command runs without a shell, so {found!r} would be passed as an argument", hint
-        )
+        raise InvalidProgramError(key, *_needs_shell(command, found))
     check_no_nul(key, words)
     return words
+
+
+def separator_problem(command: str) -> tuple[str, str] | None:
+    """Returns a message and a hint if a shell would see several commands, even in `a; b` or `a|b`."""
+    found = _SEPARATOR.search(_QUOTED.sub(" ", command))
+    return None if found is None else _needs_shell(command, found[0])
+
+
+def _needs_shell(command: str, operator: str) -> tuple[str, str]:
+    return (
+        f"the command runs without a shell, so {operator!r} would be passed as an argument",
+        f"quote it if it is an argument, or else run the command in a shell: sh -c {shlex.quote(command)}",
+    )
 
 
 def _quoted_words(command: str) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
@@ -70,6 +71,8 @@ def test_the_last_result_after_healing_decides(events, verdict):
         ('command = "true"\ndirectory = "absent"', "there is no directory"),
         ('command = "true"\nenv = { A = 1 }', "must be a string"),
         ('command = "true"\nenv = { A = "<secret from $KC_ABSENT>" }', "the environment lacks KC_ABSENT"),
+        ('command = "echo a; false"', "sh -c 'echo a; false'"),
+        ('command = "echo a|false"', "'|' would be passed as an argument"),
         ('command = "true"\nwithin_s = 0', "less than 0.1"),
         ('command = "true"\nid = "../x"', "not a valid id"),
         (f'command = "true"\nid = "a"\n{TRUE}id = "a"', "duplicate invariant"),
@@ -80,6 +83,11 @@ def test_invalid_keys_are_rejected(keys, error):
         campaign(ENTRY + keys)
 
     assert error in str(failure.value)
+
+
+@pytest.mark.parametrize("command", ["sh -c 'a; b'", 'echo --list="a|b"', r"echo a\;b", "echo http://localhost/?a&b"])
+def test_a_quoted_separator_is_an_argument(command):
+    assert campaign(f"{ENTRY}command = {json.dumps(command)}").own_invariants[0].command == command
 
 
 def test_sim_refuses_it():
