@@ -35,15 +35,24 @@ class Limit:
     @property
     def key(self) -> Key:
         key = Key(self.name, "number", f"upper limit on {self.subject}", unit=self.unit, minimum=0)
-        if self is LOSS_LIMIT:
-            return replace(key, help=f"{key.help}; default: 0; inf means no limit", accepts_inf=True)
+        if self in LOSS_LIMITS:
+            default = "0 with `[system]`" if self is WRITE_LOSS_LIMIT else "0"
+            return replace(key, help=f"{key.help}; default: {default}; inf means no limit", accepts_inf=True)
         return key
 
 
 LOSS_LIMIT = Limit(
     "records_lost", "the acknowledged records that are lost, whatever the cause", "records", (Need.RECORDS,)
 )
-"""The only limit with a default."""
+WRITE_LOSS_LIMIT = Limit(
+    "writes_lost",
+    "the acknowledged writes that the final read does not return",
+    "writes",
+    (Need.FINAL_READ, Need.COMMAND),
+    system=None,
+)
+LOSS_LIMITS = (LOSS_LIMIT, WRITE_LOSS_LIMIT)
+"""The only limits with a default. `default_limit` says which of them a campaign gets."""
 DEFAULT_LOSS_LIMIT = "default_loss_limit"
 """The key of `[campaign]` that applies this default. `defaults` of run.json says whether it applies to the run."""
 
@@ -80,13 +89,7 @@ LIMITS = (
         (Need.FAULT, Need.LEADER_ZNODE),
         system=True,
     ),
-    Limit(
-        "writes_lost",
-        "the acknowledged writes that the final read does not return",
-        "writes",
-        (Need.FINAL_READ, Need.COMMAND),
-        system=None,
-    ),
+    WRITE_LOSS_LIMIT,
     Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", (Need.RESPAWN,), system=True),
     Limit(
         "unexplained_respawns",
@@ -122,6 +125,11 @@ LIMITS = (
 )
 OUTAGE_LIMITS = ("max_longest_outage_s", "max_client_unavailable_s")
 """A campaign with one of these limits and without `[system]` is a gate."""
+
+
+def default_limit(*, system: bool) -> Limit:
+    """Returns the limit that defaults to 0 in a campaign with or without `[system]`."""
+    return WRITE_LOSS_LIMIT if system else LOSS_LIMIT
 
 
 def limits_in(thresholds: Mapping[str, Any]) -> dict[Limit, Any]:

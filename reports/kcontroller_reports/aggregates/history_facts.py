@@ -6,7 +6,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.catalogue.limits import LOSS_LIMIT
+from kcontroller_chaos.catalogue.limits import LOSS_LIMIT, WRITE_LOSS_LIMIT
 from kcontroller_chaos.evaluation.fallback import EXCUSED
 from kcontroller_reports.aggregates.failures import CAUSE_KEY, LIMIT_NAMES_SQL
 from kcontroller_reports.aggregates.flags import INVOCATION
@@ -25,8 +25,9 @@ _FAULTS_WORKED = " AND ".join(
 )
 _UNEXPECTED_LIMITS = f"""coalesce(zip_with(result.invariants.name, result.invariants.known,
     (name, known) -> if(name IN ({LIMIT_NAMES_SQL}) AND coalesce(known, '') = '', name, '')), array())"""
-_LOSS_LIMIT_HELD = f"if(result.records.lost = 0, array('{LOSS_LIMIT.name}'), array())"
-"""A run that meets the default of this limit has no entry for it."""
+_LOSS_LIMIT_HELD = f"""array_compact(array(if(result.records.lost = 0, '{LOSS_LIMIT.name}', NULL),
+    if(result.figures['writes_lost'] = 0, '{WRITE_LOSS_LIMIT.name}', NULL)))"""
+"""A run that meets the default of such a limit has no entry for it."""
 _EXCUSED = f"""coalesce(array_compact(zip_with(result.invariants.name, result.invariants.seen,
     (name, seen) -> if(seen = '{EXCUSED.seen}', name, NULL))), array())"""
 _KEYS = (

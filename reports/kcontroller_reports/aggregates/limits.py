@@ -8,14 +8,14 @@ from typing import Literal
 from pyspark.sql import DataFrame
 
 from kcontroller_chaos.campaign.specs import Thresholds
-from kcontroller_chaos.catalogue.limits import LOSS_LIMIT
+from kcontroller_chaos.catalogue.limits import LOSS_LIMIT, WRITE_LOSS_LIMIT
 from kcontroller_chaos.evaluation.measuring import MAX_VALUE
 from kcontroller_chaos.znode_invariants import KINDS
 from kcontroller_reports.aggregates.figures import aggregate
 
 Result = Literal["missed", "unknown", "not measured", "known", "met"]
 """Worst first."""
-LOSS_LIMITS = ("max_records_lost", "max_writes_lost")
+LOSS_LIMITS = (LOSS_LIMIT.name, WRITE_LOSS_LIMIT.name)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ _IS_RAISED = " OR ".join(
     f"name = '{name}' AND bound > {default}" for name, default in asdict(Thresholds()).items() if default is not None
 )
 _IS_SET = f"bound <= {MAX_VALUE} AND (startswith(name, 'max_') OR {_IS_RAISED})"
-_BY_DEFAULT = f"name = '{LOSS_LIMIT.name}' AND bound IS NULL"
+_BY_DEFAULT = f"name IN {LOSS_LIMITS} AND bound IS NULL"
 _SELECTORS = "filter(result.plugin_calls, plugin -> plugin.reason IS NOT NULL)"
 # What a run achieved of a minimum. It records the number of exercised `[[invariants]]` only if they were too few.
 _COUNT = f"""CASE name
@@ -73,7 +73,7 @@ _APPLIES = f"""CASE name
 _STATE = """CASE WHEN damage IS NOT NULL OR unfinished THEN 'unknown'
     WHEN NOT applies OR entry.verdict = 'never exercised' THEN 'never_exercised'
     WHEN achieved >= bound OR entry.verdict = 'held' THEN 'met'
-    WHEN by_default AND result.records.lost = 0 THEN 'met'
+    WHEN by_default AND if(name = 'max_records_lost', result.records.lost, result.figures['writes_lost']) = 0 THEN 'met'
     WHEN achieved < bound THEN 'missed'
     WHEN name = 'invariants_exercised' AND result.parts.invariants.verdict = 'held' THEN 'met'
     WHEN entry.verdict = 'violated' AND verdict = 'violated' THEN if(entry.known != '', 'known', 'missed')
@@ -86,7 +86,7 @@ _VALUE = """coalesce(achieved, double(get_json_object(entry.witness, '$.value'))
 def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
     """Returns one entry per setup, campaign, limit and bound, from the rows of `with_run_columns`, in one query.
 
-    The default of `max_records_lost` has an entry only if a run violated it.
+    The default of a limit on losses has an entry only if a run violated it.
     """
     per_run = (
         runs.selectExpr("*", "explode(info.thresholds) AS (name, bound)")
