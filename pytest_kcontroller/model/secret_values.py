@@ -5,14 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-_NAME = re.compile(r"(?i)secret|password|token|access[._]?key")
-"""The default of Spark's `spark.redaction.regex`, which here also accepts the underscore of a variable's name."""
+_NAME = re.compile(r"(?i)secret|passw(or)?d|token|credential|(access|api|private)[._]?key|[._](pass|pwd)$")
+"""Extends the default of Spark's `spark.redaction.regex`."""
+_ASSIGNED_PASSWORD = re.compile(r"""(?i)passw(or)?d=\\?["']?[^\s"'\\;&]""")
 _URL_WITH_PASSWORD = re.compile(r"(?i)://[^/?#\s:]*:[^/?#\s]+@|://\S*[?&;]password=[^&;\s]")
 
 
 def is_secret(name: str, value: str) -> bool:
     """Whether the name or the value marks an environment variable as a secret."""
-    return bool(value and _NAME.search(name)) or has_url_with_password(value)
+    return bool(value and _NAME.search(name)) or bool(_ASSIGNED_PASSWORD.search(value)) or has_url_with_password(value)
 
 
 def has_url_with_password(value: object) -> bool:

@@ -8,7 +8,7 @@ import pytest
 from kcontroller_chaos.campaign.secret_entries import settings_without_secrets, split_secrets, with_secrets
 from kcontroller_chaos.search import RunSpec, StoredSchedule, regression
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.secret_values import has_url_with_password
+from pytest_kcontroller.model.secret_values import has_url_with_password, is_secret
 
 SERVICE = """# A service
 [campaign]
@@ -95,6 +95,20 @@ def test_a_comparison_omits_the_secrets_of_its_variants():
 )
 def test_a_url_with_a_password_is_recognised(value, found):
     assert has_url_with_password(value) == found
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "found"),
+    [
+        *((name, "made-up", True) for name in ("API_KEY", "DB_PASS", "MYSQL_PWD", "PGPASSWD", "ssl.privateKey")),
+        ("JAVA_OPTS", "-Dssl.keyStorePassword=made-up", True),
+        ("SASL_JAAS_CONFIG", 'PlainLoginModule required username="me" password="made-up";', True),
+        *((name, "1", False) for name in ("PWD", "BYPASS", "PASS_COUNT", "PARTITION_KEY")),
+        ("OPTIONS", '--password-file=/run/a --password="" --password= -v', False),
+    ],
+)
+def test_a_secret_is_recognised_by_its_name_or_value(name, value, found):
+    assert is_secret(name, value) == found
 
 
 def test_only_a_new_run_refuses_an_option_with_a_password(tmp_path, monkeypatch):
