@@ -25,11 +25,12 @@ LATER = {
     "request_timeout_s": 3,
     "retry_same_leader": True,
     "session_timeout_ms": 2000,
+    "skip_unread_nodes": False,
     "spread_s": 1,
     "strict_policies": True,
 }
 """Another value than the former one for each key."""
-STATED_OTHERWISE = ("layout_configs", "probe", "spread_s")
+STATED_OTHERWISE = ("layout_configs", "probe", "skip_unread_nodes", "spread_s")
 """A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
 SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 KILL = """

@@ -45,6 +45,24 @@ def test_a_lost_write_is_found(kc_system: KSystems) -> None:
         system.check(max_values_never_written=0)
 
 
+def test_a_replica_that_cannot_be_read_is_retried_and_then_unknown(kc_system: KSystems, tmp_path: Path) -> None:
+    system = kc_system(COMMAND, nodes=3)
+    first, second, third = (echo(type="ok", f="read", node=node, value=[1, 2]) for node in range(3))
+    refused = f"{echo(type='invoke', f='read', node=2)}; {echo(type='fail', f='read')}"
+
+    def write_and_read(value: int, of_third: str, **keys: float) -> None:
+        write = shell(echo(type="ok", f="write", value=value))
+        with system.workload(write, final_command=shell(f"{first}; {second}; {of_third}"), **keys) as client:
+            client.wait_for_ok()
+
+    write_and_read(1, f"if mkdir {tmp_path / 'tried'}; then {refused}; else {third}; fi")
+    system.check(no_lost_writes())
+
+    write_and_read(2, refused, final_timeout_s=2)
+    with pytest.raises(InvariantError, match="no successful final read of node 2"):
+        system.check(no_lost_writes())
+
+
 def assert_fails(system: KSystem, script: str, message: str) -> None:
     with pytest.raises(EnvironmentFailure, match=message), system.workload(shell(script)) as client:
         client.wait_for_ok()

@@ -12,6 +12,10 @@ from kcontroller_chaos.history.operations import FAIL, FOLLOWS, INFO, INVOKE, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted
 from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.wording import inflect
+
+SKIP_UNREAD_NODES = "skip_unread_nodes"
+"""The key of a `command` workload. Runs before schema 20 do not record it, and skipped such nodes."""
 
 Thread = tuple[str, int]
 """A workload and one of its processes."""
@@ -77,6 +81,8 @@ class WriteAnalysis:
         """Names final reads of one node that share values, if there are any. They may be pages or repetitions."""
         started = history.of(WorkloadStarted)
         declared = {event["workload"] for event in started if event["arguments"].get("final_command")}
+        self._strict = {event["workload"] for event in started if event["arguments"].get(SKIP_UNREAD_NODES) is False}
+        """The workloads that must read each replica."""
         reads = [call for call in ordered if call.f == READ]
         for workload in dict.fromkeys(write.workload for write in self.acknowledged):
             own = [read for read in reads if read.workload == workload]
@@ -124,8 +130,7 @@ class WriteAnalysis:
             error = next((f": {printable(read.error, 200)}" for read in reversed(reads) if read.error), "")
             self.doubts.append(f"the workload {workload} has no successful final read{error}")
             return
-        failed = {read.node for read in reads if read.node is not None} - {read.node for read in merged}
-        self.unread += [f"node {node}, whose final read failed" for node in sorted(failed)]
+        self._note_unread(workload, {read.node for read in reads}, {read.node for read in merged})
         writes = [write for write in self.writes if write.workload == workload]
         if (repeated := _first_repeated(writes)) is not None:
             self.doubts.append(
@@ -149,6 +154,25 @@ class WriteAnalysis:
             compared.update(due)
             self.missing.update(dict.fromkeys(absent, read))
         self.compared += len(compared)
+
+    def _note_unread(self, workload: str, tried: set[int | None], succeeded: set[int | None]) -> None:
+        failed = sorted(node for node in tried - succeeded if node is not None)
+        if workload not in self._strict or not lacks_replica(tried, succeeded):
+            self.unread += [f"node {node}, whose final read failed" for node in failed]
+            return
+        nodes = f"{inflect(len(failed), 'node', 'nodes')} {', '.join(map(str, failed))}"
+        self.doubts.append(
+            f"the workload {workload} has no successful final read of {nodes}; increase `final_timeout_s`, "
+            "or do not read a node that stores no data"
+        )
+
+
+def lacks_replica(tried: set[int | None], succeeded: set[int | None]) -> bool:
+    """Whether final reads of these nodes compare replicas, and failed on one.
+
+    A single success proves no comparison, because the client may try nodes until the leader responds.
+    """
+    return len(succeeded - {None}) > 1 and bool(tried - succeeded - {None})
 
 
 @lru_cache(maxsize=1)  # the invariants and the figures all use the same history

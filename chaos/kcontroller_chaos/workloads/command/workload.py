@@ -5,13 +5,15 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
+from kcontroller_chaos.analysis.clients.writes import lacks_replica
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.history.operations import COMMAND, OK
+from kcontroller_chaos.history.operations import COMMAND, INVOKE, OK, READ
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.command.client import Client, Launch, running
 from kcontroller_chaos.workloads.command.copies import Copy
@@ -46,6 +48,34 @@ RETRY_US = 500_000
 NO_OPERATION_HINT = 'print steps such as {"type": "ok", "f": "write", "value": 1} on stdout, and flush each line'
 
 
+@dataclass(frozen=True, slots=True)
+class _Attempt:
+    """One run of `final_command`."""
+
+    launch: Launch
+    parser: StepParser
+    steps: list[Step]
+    problem: str
+    """Why its steps cannot be used, or an empty string."""
+
+    @property
+    def lacks_replica(self) -> bool:
+        invoked: dict[int, int | None] = {}
+        tried: set[int | None] = set()
+        succeeded: set[int | None] = set()
+        for step in self.steps:
+            if step.f != READ:
+                continue
+            node = step.fields.get("node", invoked.pop(step.process, None))
+            if step.type == INVOKE:
+                invoked[step.process] = node
+                continue
+            tried.add(node)
+            if step.type == OK:
+                succeeded.add(node)
+        return lacks_replica(tried, succeeded)
+
+
 @dataclass(frozen=True, kw_only=True)
 class Command(Workload):
     """Runs any program as a client. It prints its operations on stdout, as JSON lines."""
@@ -69,6 +99,7 @@ class Command(Workload):
     final_timeout_s: float = parameter(
         30, "timeout of `final_command`, including retries", unit="s", least=0.1, most=3600
     )
+    skip_unread_nodes: bool = parameter(False, "accept a final read that fails on some nodes and succeeds on several")
 
     consumes: tuple[str, ...] = parameter((), "the `[[topics]]` whose records the client must process")
     catch_up_s: float = parameter(
@@ -207,46 +238,53 @@ class Command(Workload):
         return ClientReadiness(launch, ready.kind, arguments, ready_s, on._ready)
 
     async def final_read(self, on: Process) -> None:
-        """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss."""
+        """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss.
+
+        If a replica stays unread, it records the last attempt that read the others, which can still prove a loss.
+        """
         if not self.final_command:
             return
         timeout_s = scaled(self.final_timeout_s)
-        attempt = 1
-        launch = self._final_launch(on, attempt)
-        reported = launch
+        reported = self._final_launch(on, 1)
         outcome = "it was still running"
-        try:
+        usable: _Attempt | None = None
+        with suppress(TimeoutError):
             async with within(timeout_s):
-                while problem := await self._attempt(on, launch):
-                    reported = launch
-                    outcome = f"attempt {attempt} {problem}"
-                    attempt += 1
+                for number in count(1):
+                    attempt = await self._attempt(on, self._final_launch(on, number))
+                    if attempt.problem:
+                        reported = attempt.launch
+                        outcome = f"attempt {number} {attempt.problem}"
+                    else:
+                        usable = attempt
+                        if self.skip_unread_nodes or not attempt.lacks_replica:
+                            break
                     await on.clock.sleep_us(RETRY_US)
-                    launch = self._final_launch(on, attempt)
-        except TimeoutError:
+        if usable is None:
             hint = "if the service needs longer to recover, increase `final_timeout_s`"
-            raise reported.failure(f"did not succeed within {timeout_s:g} s: {outcome}", hint) from None
+            raise reported.failure(f"did not succeed within {timeout_s:g} s: {outcome}", hint)
+        self._record(on, usable)
 
-    async def _attempt(self, on: Process, launch: Launch) -> str | None:
-        """Runs `final_command` once. Returns why it should be retried, or records its operations."""
+    async def _attempt(self, on: Process, launch: Launch) -> _Attempt:
         parser = _parser(on)
         steps: list[Step] = []
         async with running(launch, on.clock, parser) as client:
             status = await client.follow(steps.append)
         if status:
-            return f"exited with status {status}"
+            return _Attempt(launch, parser, steps, f"exited with status {status}")
         if not steps:
             raise launch.failure("printed no operation", 'print {"type": "ok", "f": "read", "value": [...]} on stdout')
-        if not any(step.type == OK for step in steps):
-            return "printed no `ok` step"
-        pairing = self._pairing(on, parser, final=True)
+        problem = "" if any(step.type == OK for step in steps) else "printed no `ok` step"
+        return _Attempt(launch, parser, steps, problem)
+
+    def _record(self, on: Process, attempt: _Attempt) -> None:
+        pairing = self._pairing(on, attempt.parser, final=True)
         try:
-            for step in steps:
+            for step in attempt.steps:
                 pairing.add(step)
         except InvalidStepError as error:
-            raise launch.invalid(error) from None
+            raise attempt.launch.invalid(error) from None
         pairing.close()
-        return None
 
     def _pairing(self, on: Process, parser: StepParser, *, final: bool) -> Pairing:
         return Pairing(

@@ -79,6 +79,12 @@ def test_the_default_is_off(spec):
     assert limits_of(spec) == []
 
 
+@pytest.mark.parametrize(("spec", "skips"), [(NEW, False), (STORED, True), (RunSpec(campaign=SHRUNK + SERVICE), True)])
+def test_only_stored_data_skips_an_unread_node(spec, skips):
+    (client,) = spec.load_campaign().client_workloads
+    assert client.workload.skip_unread_nodes == skips
+
+
 def test_a_replay_keeps_the_default():
     (entry,) = limits_of(replace(STORED, defaults=NEW.load_campaign().defaults))
     assert entry["verdict"] == "violated"

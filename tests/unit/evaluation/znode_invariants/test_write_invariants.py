@@ -87,6 +87,24 @@ def test_silent_final_command_is_unknown_even_if_another_workload_held() -> None
     assert (result["verdict"], result["seen"]) == ("unknown", "the workload b has no successful final read")
 
 
+@pytest.mark.parametrize(
+    ("arguments", "reads", "verdict"),
+    [
+        pytest.param({"skip_unread_nodes": False}, [read([7], 0), read([7], 1)], "unknown", id="replicas"),
+        pytest.param({"skip_unread_nodes": False}, [read([7], 0), read([], 1)], "violated", id="proven loss"),
+        pytest.param({"skip_unread_nodes": False}, [read([7], 0)], "held", id="only the leader responds"),
+        pytest.param({"skip_unread_nodes": False}, [read([7], 0), read([7], 2)], "held", id="retried by the client"),
+        pytest.param({"skip_unread_nodes": True}, [read([7], 0), read([7], 1)], "held", id="replay of an old run"),
+        pytest.param({}, [read([7], 0), read([7], 1)], "held", id="old run"),
+    ],
+)
+def test_a_node_that_could_not_be_read(arguments: dict[str, bool], reads: list[Call], verdict: str) -> None:
+    started = engine(0, "workload.started", workload="command-0", name="command", arguments=arguments)
+    result = NO_LOSS.evaluate(history([SEVEN, read(None, 2, "fail"), *reads], started))
+    assert result["verdict"] == verdict
+    assert ("no successful final read of node 2;" in result["seen"]) == (verdict == "unknown")
+
+
 def tries_all(*accepting: set[int]) -> list[Call]:
     """One round per second, in which the client writes to each of three nodes."""
     return [
