@@ -252,7 +252,8 @@ def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
     }
     for option, given in (strategy_options if kinds == [_SELECTOR] else {"--reason": args.reason}).items():
         if given:
-            raise UsageError(f"{option} does not apply to the {kinds[0]} {args.name!r}", hint="omit the option")
+            hint = "name the racks with --rack-names" if option == "--broker-racks" else "omit the option"
+            raise UsageError(f"{option} does not apply to the {kinds[0]} {args.name!r}", hint=hint)
     return kinds[0]
 
 

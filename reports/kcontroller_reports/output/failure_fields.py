@@ -113,7 +113,8 @@ def _last_good(held: Absence) -> Field:
     runs = pluralize(held.runs, "run")
     text = f"at commit {held.commit[:10]}, in {runs} since {held.day}" if held.commit else f"on {held.day}, in {runs}"
     label = "Last good" if held.conclusive else "Not seen earlier"
-    return Field(label, text + _caveats(held, "with other seeds"), minor=True)
+    seeds = "with other seeds or schedules" if held.changed else "with other seeds"
+    return Field(label, text + _caveats(held, seeds), minor=True)
 
 
 def _disappearance(gone: Absence) -> Iterator[Field]:
