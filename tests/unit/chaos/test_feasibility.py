@@ -254,7 +254,12 @@ def test_all_generated_actions_are_possible_together():
 def test_a_shrunk_campaign_names_its_exemption_only_where_it_applied():
     text = SHRUNK + HEAD + expected("epochs-grow", '["kill"]')
     (note,) = parse_campaign(text.encode(), Path("c.toml"), CATALOGUE).notes
-    assert note.endswith("the entry never matches -> remove the name")
+    assert note.endswith("the entry never matches -> remove the entry")
+
+
+def test_an_entry_for_an_absent_fault_gets_the_kinds_of_the_campaign():
+    (note,) = load(KILL.replace("kill", "graceful_stop") + expected("epochs-grow", '["kill"]')).notes
+    assert note.endswith("the entry never matches -> write graceful_stop, or remove the entry")
 
 
 def test_each_entry_has_one_note_although_the_options_inherit_it():
