@@ -14,7 +14,6 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
-import math
 import sys
 import tempfile
 import textwrap
@@ -200,26 +199,21 @@ def format_results(results: Sequence[RunResult]) -> str:
 
 
 def table() -> str:
-    """Returns the stored times of the slow or unobserved faults as a Markdown table.
-
-    A time of null means that the fault has not been measured on that backend.
-    """
-    times: dict[str, dict[str, float | None]] = json.loads(TIMES.read_text(encoding="utf-8"))
+    """Returns the stored times of the slow or unobserved faults as a Markdown table."""
+    times: dict[str, dict[str, float]] = json.loads(TIMES.read_text(encoding="utf-8"))
     names = [backend for backend in backends.BACKENDS if backend.name in times]
     lines = ["| fault | " + " | ".join(f"`{backend.name}`" for backend in names) + " |", "|---|" + "---|" * len(names)]
     for name in FAULTS:
-        stored = [times[backend.name].get(name, math.inf) for backend in names if name not in unsupported(backend)]
-        if all(seconds is None or seconds <= PROMPT_S for seconds in stored):
+        measured = [times[backend.name].get(name) for backend in names if name not in unsupported(backend)]
+        if all(seconds is not None and seconds <= PROMPT_S for seconds in measured):
             continue
-        cells = [_cell(times[backend.name].get(name, math.inf), unsupported(backend).get(name)) for backend in names]
+        cells = [_cell(times[backend.name].get(name), unsupported(backend).get(name)) for backend in names]
         lines.append(f"| `{name}` | {' | '.join(cells)} |")
     return "\n".join(lines) + f"\n\nEvery other measured fault is observed within {PROMPT_S} s.\n"
 
 
 def _cell(seconds: float | None, missing: str | None) -> str:
-    if seconds is None:
-        return "not measured"
-    if seconds < math.inf:
+    if seconds is not None:
         return f"{seconds:.2f} s"
     if missing == PROGRAMS_ONLY:
         return PROGRAMS_ONLY
