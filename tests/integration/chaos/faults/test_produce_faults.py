@@ -139,7 +139,7 @@ def lasted_s(outcome: Outcome) -> float:
 def test_a_fault_without_an_end_stops_at_its_limit(run: Run) -> None:
     outcome = run(producer(rate=1), fault(REJECT, count=1000))
     assert outcome.verdict == "held", outcome.details["parts"]
-    assert lasted_s(outcome) == pytest.approx(scaled(PRODUCE_WAIT_S), abs=0.1)
+    assert lasted_s(outcome) == pytest.approx(PRODUCE_WAIT_S, abs=0.1)
     assert [event["trigger"] for event in outcome.events("trigger.missed")] == [
         "Produce request 1000 of the fault fault-0"
     ]
