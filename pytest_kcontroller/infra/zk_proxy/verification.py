@@ -157,6 +157,10 @@ class Route:
             observed_s = observed_delay_s(samples, baseline, expected_s, jitter=jitter)
             if len(samples) >= needed and observed_s >= expected_s * MIN_FRACTION:
                 return
+        if not jitter:  # the machine may have been busier while the baseline was measured
+            direct_s = min([await self.direct_round_trip_s() for _ in range(MANY_SAMPLES)])
+            if min(samples) - direct_s >= expected_s * MIN_FRACTION:
+                return
         which = "longest" if needed == 1 else "median" if jitter else "shortest"
         raise self._failure(
             f"the delay had no effect: expected {expected_s * 1000:g} ms per round trip, but the {which} delay of "
