@@ -16,7 +16,6 @@ from pathlib import Path
 from types import FrameType
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.runtime.quotas import cpu_quota
 
 WINDOWS = sys.platform == "win32"
 LINUX = sys.platform.startswith("linux")
@@ -63,6 +62,8 @@ def raise_macos_descriptor_limit() -> None:
 
 def usable_cpus() -> int:
     """Returns the number of CPUs that this process may use, by its affinity mask and its container's quota."""
+    from pytest_kcontroller.runtime.quotas import cpu_quota  # every pytest run imports this module
+
     cpus = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     return int(min(cpus, cpu_quota()))
 
