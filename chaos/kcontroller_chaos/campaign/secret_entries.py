@@ -1,4 +1,4 @@
-"""Keeps the secrets in a campaign's `env` tables out of its copies. A copy names the variable that supplies each."""
+"""Keeps the secrets in a campaign's `env` and commands out of its copies. A copy names the variable that supplies each."""
 
 from __future__ import annotations
 
@@ -12,9 +12,11 @@ from typing import Any
 from kcontroller_chaos.campaign.keys import VARY
 from kcontroller_chaos.campaign.toml_format import document_lines
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.secret_values import is_secret
+from pytest_kcontroller.model.secret_values import hide_secrets, is_secret
 
-_REFERENCE = re.compile(r"<secret from \$(.+)>")
+_REFERENCE = re.compile(r"<secret from \$(.+?)>")
+_COMMAND_KEYS = ("command", "final_command", "ready")
+_COMMAND_VARIABLE = "COMMAND_SECRET"
 
 
 def without_secrets(text: str) -> str:
@@ -24,13 +26,15 @@ def without_secrets(text: str) -> str:
 
 def split_secrets(text: str) -> tuple[str, dict[str, str]]:
     """Returns a campaign's text without its secrets, and the environment variables that restore them."""
-    if "env" not in text:
+    if "env" not in text and "command" not in text:
         return text, {}
     document = tomllib.loads(text)
     secrets: dict[str, str] = {}
     for env in _env_tables(document):
         for name, value in env.items():
             env[name] = _set_aside(name, value, secrets)
+    for table, key in _commands(document):
+        table[key] = hide_secrets(table[key], lambda secret: _reference(_COMMAND_VARIABLE, secret, secrets))
     if not secrets:
         return text, {}
     heading = text.partition("\n")[0]  # it identifies a shrunk campaign
@@ -48,25 +52,32 @@ def settings_without_secrets(settings: Mapping[str, Any]) -> dict[str, Any]:
             shown[key] = _set_aside(key.removeprefix("env."), value, {})
         elif key == "system.env" and isinstance(value, Mapping):
             shown[key] = {name: _set_aside(name, inner, {}) for name, inner in value.items()}
+        elif key.removeprefix("system.") in _COMMAND_KEYS and isinstance(value, str):
+            shown[key] = hide_secrets(value)
     return shown
 
 
 def with_secrets(document: Mapping[str, Any], file: str) -> Mapping[str, Any]:
     """Takes the omitted values from the environment. Raises UsageError if it lacks one."""
-    if not any(_env_tables(document)):
+    if not any(_env_tables(document)) and not any(_commands(document)):
         return document
     restored = deepcopy(document)
     missing = []
+
+    def value_of(reference: re.Match[str]) -> str:
+        if not (value := os.environ.get(reference[1], "")):
+            missing.append(reference[1])
+        return value
+
     for env in _env_tables(restored):
         for name, value in env.items():
-            if not isinstance(value, str) or not (reference := _REFERENCE.fullmatch(value)):
-                continue
-            env[name] = os.environ.get(reference[1], "")
-            if not env[name]:
-                missing.append(reference[1])
+            if isinstance(value, str) and (reference := _REFERENCE.fullmatch(value)):
+                env[name] = value_of(reference)
+    for table, key in _commands(restored):
+        table[key] = _REFERENCE.sub(value_of, table[key])
     if missing:
         names = ", ".join(dict.fromkeys(missing))
-        what = f"a secret of `env` is missing: this copy of the campaign omits it, and the environment lacks {names}"
+        what = f"a secret is missing: this copy of the campaign omits it, and the environment lacks {names}"
         raise UsageError(what, where=file, hint=f"export {names} as in the original campaign")
     return restored
 
@@ -75,6 +86,10 @@ def _set_aside(name: str, value: Any, secrets: dict[str, str]) -> Any:
     """Moves a secret to `secrets`, and returns a reference to it. Any other value is returned as it is."""
     if not isinstance(value, str) or _REFERENCE.fullmatch(value) or not is_secret(name, value):
         return value
+    return _reference(name, value, secrets)
+
+
+def _reference(name: str, value: str, secrets: dict[str, str]) -> str:
     variable = name
     number = 1
     while secrets.setdefault(variable, value) != value:  # another table gives this name another value
@@ -84,14 +99,24 @@ def _set_aside(name: str, value: Any, secrets: dict[str, str]) -> Any:
 
 
 def _env_tables(document: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
-    """Yields the `env` of `[system]`, the workloads and the invariants, also under `[vary]`. The document may be invalid."""
+    return (table["env"] for table in _program_tables(document) if isinstance(table.get("env"), dict))
+
+
+def _commands(document: Mapping[str, Any]) -> Iterator[tuple[dict[str, Any], str]]:
+    """Yields the table and the key of each command line."""
+    for table in _program_tables(document):
+        yield from ((table, key) for key in _COMMAND_KEYS if isinstance(table.get(key), str))
+
+
+def _program_tables(document: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yields `[system]`, the workloads and the invariants, also under `[vary]`. The document may be invalid."""
     parts = [document]
     for group in _tables_in(document.get(VARY)):
         parts += _tables_in(group)
     for part in parts:
         for table in (part.get("system"), *_tables_in(part.get("workload")), *_tables_in(part.get("invariants"))):
-            if isinstance(table, dict) and isinstance(table.get("env"), dict):
-                yield table["env"]
+            if isinstance(table, dict):
+                yield table
 
 
 def _tables_in(value: object) -> list[dict[str, Any]]:

@@ -24,6 +24,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import HealthChecked, Record
+from pytest_kcontroller.model.secret_values import hide_secrets
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.nursery import Nursery, shielded, wait_done
 from pytest_kcontroller.runtime.platforms import require_linux
@@ -114,7 +115,7 @@ class HealthChecks:
         limit_s = scaled(check.within_s)
         deadline = _Deadline(limit_s, self.feed, self.clock)
         owner = f"health-{check.id}" if check.id else "health"
-        name = f"the health check `{printable(check.command)}`"
+        name = f"the health check `{printable(hide_secrets(check.command))}`"
         launch = as_command(check).launch(self.cluster, name, check.command, owner=owner, log=owner)
         attempt = await self._retry(launch, deadline, self._hung_after_s.get(check.name))
         if not after_healing:

@@ -11,6 +11,7 @@ from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.process import Process
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.secret_values import hide_secrets
 
 STOP_S = 10.0
 KEY = "key"
@@ -69,4 +70,10 @@ def field_names(declared: type[Workload]) -> dict[str, str]:
 def recorded_keys(workload: Workload) -> dict[str, Any]:
     """Returns the keys for plans and histories. Of a table, such as `env`, only the names: values may be secrets."""
     values = {key: getattr(workload, name) for key, name in field_names(type(workload)).items()}
-    return {key: sorted(value) if isinstance(value, Mapping) else value for key, value in values.items()}
+    return {key: _without_secrets(value) for key, value in values.items()}
+
+
+def _without_secrets(value: object) -> object:
+    if isinstance(value, Mapping):
+        return sorted(value)
+    return hide_secrets(value) if isinstance(value, str) else value

@@ -15,6 +15,7 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, parameter
 from pytest_kcontroller.cluster.program.command import separator_problem
 from pytest_kcontroller.model.history import HealthChecked
+from pytest_kcontroller.model.secret_values import hide_secrets
 
 T = TypeVar("T", bound=Invariant)
 
@@ -44,7 +45,8 @@ class HealthyAfterHealing(ZnodeInvariant):
     @property
     def parameters(self) -> dict[str, Any]:
         """Omits `env`, which may have secrets."""
-        return {"command": self.command, "within_s": self.within_s, "directory": self.directory, "id": self.id}
+        command = hide_secrets(self.command)
+        return {"command": command, "within_s": self.within_s, "directory": self.directory, "id": self.id}
 
     def parameter_error(self) -> tuple[str, str, str] | None:
         if not isinstance(self.command, str):

@@ -20,6 +20,7 @@ from pytest_kcontroller.cluster.program.command import missing_script_hint, shel
 from pytest_kcontroller.cluster.program.placeholders import NAMED_PORT, Placeholders
 from pytest_kcontroller.cluster.program.ready import Ready
 from pytest_kcontroller.cluster.program.templates import Template
+from pytest_kcontroller.model.secret_values import hide_secrets, hide_secrets_in_words
 
 BUILTIN_ONLY_KEYS = (
     "log_dirs",
@@ -79,11 +80,11 @@ class Program:
     def description(self) -> dict[str, object]:
         """The description for run.json. It omits environment values and the templates' text, which may be secrets."""
         return {
-            "command": list(self.command),
+            "command": hide_secrets_in_words(self.command),
             **({"image": self.image} if self.image else {}),
             "env": sorted(self.env),
             "directory": self.directory if self.image else str(self.cwd),
-            "ready": str(self.ready),
+            "ready": hide_secrets(str(self.ready)),
             "stop_signal": self.stop_signal,
             "respawn": self.respawn,
             **({"kill_mode": self.kill_mode} if self.kill_mode != "all" else {}),

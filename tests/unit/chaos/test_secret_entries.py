@@ -1,5 +1,6 @@
 """Secrets stay out of stored campaigns, shrunk files and regression tests."""
 
+import shlex
 import tomllib
 from dataclasses import replace
 
@@ -8,7 +9,7 @@ import pytest
 from kcontroller_chaos.campaign.secret_entries import settings_without_secrets, split_secrets, with_secrets
 from kcontroller_chaos.search import RunSpec, StoredSchedule, regression
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.secret_values import has_url_with_password, is_secret
+from pytest_kcontroller.model.secret_values import has_url_with_password, hide_secrets, hide_secrets_in_words, is_secret
 
 SERVICE = """# A service
 [campaign]
@@ -46,6 +47,8 @@ def kcontroller_leader_selectors():
 CLIENTS = """
 [[workload]]
 env.aws_access_key_id = "made-up-3"
+command = "client --password 'made-up 5' --token=made-up-6"
+final_command = "reader postgres://me:made-up-6@db"
 
 [[vary.clients.other.workload]]
 env.DB_PASSWORD = "made-up-4"
@@ -56,7 +59,8 @@ def test_the_environment_restores_what_a_copy_omits(monkeypatch):
     text, secrets = split_secrets(SERVICE + CLIENTS)
     assert "made-up" not in text
     assert text.startswith("# A service\n")
-    assert list(secrets) == ["DB_PASSWORD", "DATABASE", "aws_access_key_id", "DB_PASSWORD_2"]
+    of_env = ["DB_PASSWORD", "DATABASE", "aws_access_key_id", "DB_PASSWORD_2"]
+    assert list(secrets) == [*of_env, "COMMAND_SECRET", "COMMAND_SECRET_2"]
     assert split_secrets(text) == (text, {})
     for name, value in secrets.items():
         monkeypatch.setenv(name, value)
@@ -80,6 +84,7 @@ def test_a_regression_test_takes_its_secrets_from_the_environment(monkeypatch):
 
 def test_a_comparison_omits_the_secrets_of_its_variants():
     shown = settings_without_secrets({"env.TOKEN": "made-up", "env.MODE": 1, "system.env": {"SECRET": "made-up"}})
+    shown |= settings_without_secrets({"system.command": "serve --password=made-up"})
     assert "made-up" not in str(shown)
     assert shown["env.MODE"] == 1
 
@@ -109,6 +114,37 @@ def test_a_url_with_a_password_is_recognised(value, found):
 )
 def test_a_secret_is_recognised_by_its_name_or_value(name, value, found):
     assert is_secret(name, value) == found
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "client --password=SECRET -v",
+        "client --db-password SECRET -v",
+        "client --password='SECRET SECRET' --api-key \"SECRET SECRET\"",
+        "java -Dssl.keyStorePassword=SECRET&SECRET -jar a.jar",
+        "sh -c 'PGPASSWORD=SECRET psql'",
+        "client postgres://me:SECRET@db/a",
+    ],
+)
+def test_a_command_loses_only_its_secrets(command):
+    expected = command.replace("SECRET SECRET", "...").replace("SECRET&SECRET", "...").replace("SECRET", "...")
+    assert hide_secrets(command) == expected
+    assert hide_secrets_in_words(shlex.split(command)) == shlex.split(expected)
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "client --password-file=/run/a --password= --password -v",
+        "./get-token now --tokens 5",
+        "sh -c 'PGPASSWORD=$PASSWORD psql --password=\"${PASSWORD}\"'",
+        "client http://{host}:{port}/a@b",
+    ],
+)
+def test_a_command_without_a_secret_stays_as_it_is(command):
+    assert hide_secrets(command) == command
+    assert hide_secrets_in_words(shlex.split(command)) == shlex.split(command)
 
 
 def test_only_a_new_run_refuses_an_option_with_a_password(tmp_path, monkeypatch):

@@ -18,7 +18,7 @@ from pytest_kcontroller.cluster.program import Program, substitute
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.processes import Supervised, state_of
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
-from pytest_kcontroller.model.secret_values import is_secret
+from pytest_kcontroller.model.secret_values import HIDDEN, hide_secrets_in_words, is_secret
 
 DEFAULT_ENV: Mapping[str, str] = {"PYTHONUNBUFFERED": "1"}
 """Variables that make Python output appear immediately. Programs in other languages must flush stdout themselves."""
@@ -99,12 +99,13 @@ class ProgramNode(MultiProcessNode):
 
     def _redacted(self, name: str, value: str) -> str:
         """Any value without placeholders may be a secret too."""
-        return "..." if value == self._program.env[name] or is_secret(name, value) else value
+        return HIDDEN if value == self._program.env[name] or is_secret(name, value) else value
 
     def start_error(self, phase: str, seconds: float) -> StartError:
         log = written_last(self.stdout, self.log) or self.log
         runuser = ("runuser", "-u", self._account.name, "--") if self._account else ()
-        by_hand = replace(self._spec, command=[*runuser, *map(self.substitute, self._program.command)])
+        command = hide_secrets_in_words([*map(self.substitute, self._program.command)])
+        by_hand = replace(self._spec, command=[*runuser, *command])
         return StartError(
             f"node {self.node}",
             phase=phase,

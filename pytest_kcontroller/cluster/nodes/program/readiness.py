@@ -19,6 +19,7 @@ from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.program.command import split_command
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.secret_values import hide_secrets
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import NoNodeError
 
@@ -109,7 +110,7 @@ async def check_exit(child: Child, command: str, log: Path, timeout_s: float) ->
         result = f"did not exit within {timeout_s:g} s"
     finally:
         await child.kill()
-    return f"`{command}` {result}{_quoted(_tail(log))}"
+    return f"`{hide_secrets(command)}` {result}{_quoted(_tail(log))}"
 
 
 def _tail(log: Path) -> bytes:
@@ -125,6 +126,7 @@ def _quoted(output: bytes) -> str:
 
 async def check_url(url: str, timeout_s: float, host: str | None = None) -> str | None:
     """Returns None if a GET has a 2xx status. It uses no proxy and follows no redirect. `host` replaces the URL's."""
+    shown = hide_secrets(url)
     parts = urlsplit(url)
     target = quote((parts.path or "/") + (f"?{parts.query}" if parts.query else ""), safe="%/:?=&@+,;$!*'()")
     try:
@@ -137,15 +139,15 @@ async def check_url(url: str, timeout_s: float, host: str | None = None) -> str 
                     while len(rest) < 1 << 16 and (part := await reader.read(1 << 16)):
                         rest += part
     except TimeoutError:
-        return f"GET {url} got no response within {timeout_s:g} s"
+        return f"GET {shown} got no response within {timeout_s:g} s"
     except ConnectionRefusedError:
-        return f"GET {url} failed: nothing is listening"
+        return f"GET {shown} failed: nothing is listening"
     except (OSError, ValueError) as error:  # ValueError: the first line is too long
-        return f"GET {url} failed: {error}"
+        return f"GET {shown} failed: {error}"
     if (status := _STATUS_LINE.match(line)) is None:
-        return f"GET {url} got no HTTP response{_quoted(line[:QUOTED_BYTES])}"
+        return f"GET {shown} got no HTTP response{_quoted(line[:QUOTED_BYTES])}"
     body = (b"\r\n" + rest).partition(b"\r\n\r\n")[2][:QUOTED_BYTES]
-    return None if status[1].startswith(b"2") else f"GET {url} returned status {int(status[1])}{_quoted(body)}"
+    return None if status[1].startswith(b"2") else f"GET {shown} returned status {int(status[1])}{_quoted(body)}"
 
 
 async def _check_port(address: Address) -> str | None:

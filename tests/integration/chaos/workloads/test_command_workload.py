@@ -112,6 +112,21 @@ def test_two_copies_write_through_a_fault_and_the_final_read_is_retried(tmp_path
     assert not result.details.get("records")
 
 
+def test_no_file_of_a_run_has_a_password_from_a_command(tmp_path: Path) -> None:
+    text = SYSTEM.partition("[[faults]]")[0].replace("duration_s = 5", "duration_s = 1")
+    text = text.replace("[system]", '[system]\nready = "command:true --password made-up"')
+    text += '[[invariants]]\nkind = "healthy_after_healing"\ncommand = "{python} -c pass"\n'
+    text = text.replace('= "{python}', '= "env DB_PASSWORD=made-up {python}')
+
+    healthy = run(text, tmp_path)
+    never_ready = run(text.replace('ready = "command:true', 'ready_s = 2\nready = "command:false'), tmp_path)
+
+    assert not healthy.error
+    assert "DB_PASSWORD=... " in never_ready.error
+    stored = [file for file in tmp_path.rglob("*") if file.is_file()]
+    assert not [file for file in stored if b"made-up" in file.read_bytes()]
+
+
 def test_clients_that_write_nothing_lose_every_expected_message(tmp_path: Path) -> None:
     result = run(EXPECTING, tmp_path)
     assert result.verdict == "violated", result.error
