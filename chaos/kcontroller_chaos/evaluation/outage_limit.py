@@ -10,6 +10,7 @@ from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.analysis.clients.applications import applications
 from kcontroller_chaos.analysis.clients.gaps import Gap, Outage
 from kcontroller_chaos.analysis.clients.outages import PartitionOutages
+from kcontroller_chaos.analysis.clients.timeouts import session_timeout_s
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.ownership.znodes import has_ended
@@ -150,6 +151,16 @@ def outage_notes(outages: PartitionOutages | None, thresholds: Mapping[str, Any]
             NoteCode.PRODUCER_ADVICE,
             f"a partition got no send for up to {outages.resolution_us / 1e6:.1f} s, so each outage can read that much "
             f"too long or too short: {_RAISE_RATE}",
+        )
+
+
+def default_timeout_notes(history: History, defaults: Mapping[str, Any]) -> Iterator[str]:
+    """For a violated limit on outages. `defaults` are those of run.json, which have a request timeout only in a gate."""
+    session_s = session_timeout_s(history)
+    if defaults.get("request_timeout_s") and session_s == defaults.get("session_timeout_ms", 0) / 1000:
+        yield (
+            f"outages are measured with Kafka's session timeout of {session_s:g} s; if your timeouts are shorter, "
+            "set `session_timeout_ms` in [cluster], and `request_timeout_s` in the `produce` workload"
         )
 
 

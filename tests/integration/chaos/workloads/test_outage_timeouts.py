@@ -287,6 +287,17 @@ def test_a_run_holds_with_the_note_on_short_timeouts(monkeypatch):
     assert summary.notes == ["outages are measured with a request timeout of 2 s (Kafka: 30 s)"]
 
 
+@pytest.mark.parametrize(("session", "is_named"), [("", True), ("session_timeout_ms = 20000", False)])
+def test_a_gate_that_is_violated_with_the_default_timeouts_names_their_keys(session, is_named):
+    text = spec_of(producer(), fault("pause", duration_s=2), max_longest_outage_s=1).campaign
+    spec = RunSpec(campaign=text.replace("session_timeout_ms = 18000", session), backend="sim", keep=False)
+
+    (summary,) = InProcessExecutor().run([spec])
+
+    assert summary.verdict == "violated"
+    assert any("set `session_timeout_ms`" in note for note in summary.notes) == is_named
+
+
 def test_a_short_pause_beside_a_stale_broker_is_a_short_outage():
     """Node 2 still names the stopped leader, so the producer must soon ask the paused node again."""
     cluster = CLUSTER.replace("duration_s = 4", "duration_s = 40").replace('"min.insync.replicas" = 3', "")
