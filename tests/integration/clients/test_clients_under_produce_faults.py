@@ -13,7 +13,7 @@ from pytest_kcontroller.cli import main
 from tests.tools import order_producers
 from tests.tools.leaked_sockets import IGNORED
 from tests.tools.order_producers import CLIENTS
-from tests.tools.tiers import exhaustive_except
+from tests.tools.tiers import exhaustive, exhaustive_except
 
 pytestmark = [
     pytest.mark.slow,
@@ -70,9 +70,8 @@ def test_duplicates_retries_and_errors(kcluster: KCluster, chaos: Any, client: s
     kcluster.check()
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("policy", "violated"), [("drop", ["expected-messages-arrive"]), ("resend", [])])
-@pytest.mark.parametrize("client", CLIENTS)
+@pytest.mark.parametrize(("policy", "violated"), [("drop", ["expected-messages-arrive"]), exhaustive("resend", [])])
+@pytest.mark.parametrize("client", exhaustive_except(list(CLIENTS), "confluent-kafka"))
 def test_an_application_must_send_a_rejected_record_again(
     tmp_path: Path, client: str, policy: str, violated: list[str]
 ) -> None:

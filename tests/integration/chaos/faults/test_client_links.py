@@ -23,6 +23,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from tests.tools import duty_campaigns
 from tests.tools.duty_campaigns import FAILOVERS, admin, fault_section, skipped
+from tests.tools.tiers import exhaustive_except
 
 MUTANT_CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns" / "mutants"
 KINDS = {"latency": "delay_ms = 400", "bandwidth": "rate_kb_s = 1", "reset": ""}
@@ -211,8 +212,8 @@ follow_ups = 0.5
 
 
 @pytest.mark.simulated
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("seed", range(1, 21))
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", exhaustive_except(range(1, 21), 1))
 def test_no_invariant_blames_a_broker(tmp_path: Path, seed: int) -> None:
     assert violations(tmp_path, CAMPAIGN.format(duration_s=20) + GENERATED, seed) == []
 

@@ -230,7 +230,7 @@ def test_a_late_election_is_found_during_the_fault(
     assert all(name.endswith("-in-time") or name == "due-work-is-done" for name in violated), violated
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @EACH_FAULT
 def test_a_wrong_state_is_found_during_the_fault(tmp_path: Path, keys: dict[str, object]) -> None:
     """With KAFKA-3143, the next controller leaves the dead one in the ISR."""
