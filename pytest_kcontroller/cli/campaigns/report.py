@@ -57,6 +57,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "kcontroller campaign run builtin:smoke --backend sim  # creates runs/",
             "kcontroller report runs",
             "kcontroller campaign run builtin:zombie --backend sim --shard 1/2 --out shard-1",
+            "kcontroller campaign run builtin:zombie --backend sim --shard 2/2 --out shard-2",
             "kcontroller report runs shard-*/ -o nightly",
             "kcontroller report runs --store history  # marks failures as new or known",
         ],
