@@ -372,12 +372,13 @@ def test_the_store_of_a_later_release_gives_its_summary_and_takes_a_night(spark,
     write_report(spark, None, tmp_path / "report", store=store, everything=True)
     expected = released_summary(tmp_path)
     actual = by_invariant(json.loads((tmp_path / "report/summary.json").read_text()))
+    actual = only_released_failures(expected, actual)
     # Schema 1 took these values from a history that started anew at each edit, and ignored sites.
     if version == "0.8.0":
         expected["history"]["by_site"]["origins"][2] = {"state": "new", "earlier_runs": 1}
     if version == "1.0.0":
         expected["failures"][1] |= {"new": True, "first_commit": "0b5529ebf38e8701b478a1e5d74c7bbd436494b1"}
-    assert with_keys_of(expected, only_released_failures(expected, actual)) == expected
+    assert with_keys_of(expected, actual) == expected
     assert "| recovery time |" not in (tmp_path / "report/report.md").read_text(), "only the JSON keeps this label"
 
     night = stored_runs.unpacked(version, tmp_path / "runs")
