@@ -12,19 +12,19 @@ _ASSIGNED_PASSWORD = re.compile(r"""(?i)passw(or)?d=\\?["']?[^\s"'\\;&]""")
 _URL_WITH_PASSWORD = re.compile(r"(?i)://[^/?#\s:]*:[^/?#\s]+@|://\S*[?&;]password=[^&;\s]")
 
 HIDDEN = "..."
-_KEY = r"(?:passw(?:or)?d|secret|token|(?:access|api)[-._]?key)"
-_OPTION = re.compile(rf"(?i)-[\w.-]*{_KEY}")
-_LITERAL = r"(?!<secret\sfrom\s|\{|(?-i:\$[{(A-Z_]))"
-"""Excludes a reference, a placeholder and a shell's variable."""
+_KEY = r"(?:passw(?:or)?d|secret|token|credentials?|(?:access|api|private|secret)[-._]?key|[-._](?:pass|pwd))"
+_OPTION = re.compile(rf"(?i:(?!--no-)-[\w.-]*{_KEY})")
+_LITERAL = re.compile(r"""(?!<secret\sfrom\s|\{|(?-i:\$[{(A-Z_\d])|\d{1,3}(?![^\s"']))""")
+"""Excludes a reference, a placeholder, a shell's variable, and a small number such as a fencing token."""
 _IN_COMMAND = re.compile(
-    rf"""(?: {_KEY}=                                      # --password=, PGPASSWORD=
-           | (?<![^\s"']) -[\w.-]*{_KEY} \s+ (?!-)        # --password, followed by its value
+    rf"""(?: {_KEY}=                                        # --password=, PGPASSWORD=
+           | (?<![^\s"']) {_OPTION.pattern} ["']? \s+ (?!-)  # --password, followed by its value
          )
-         (?: \\?" (?P<double>{_LITERAL}[^"]+?) \\?"
-           | ' (?P<single>{_LITERAL}[^']+) '
-           | (?P<bare>{_LITERAL}[^\s"']+)
+         (?: \\?" (?P<double>{_LITERAL.pattern}[^"]+?) \\?"
+           | ' (?P<single>{_LITERAL.pattern}[^']+) '
+           | (?P<bare>{_LITERAL.pattern}[^\s"']+?) (?= ;?(?![^\s"']) | [&;]\w+= )
          )
-       | ://[^/?\#\s:]*: (?P<url>{_LITERAL}[^/?\#\s]+) @  # ://USER:PASSWORD@
+       | ://[^/?\#\s:]*: (?P<url>{_LITERAL.pattern}[^/?\#\s]+) @  # ://USER:PASSWORD@
     """,
     re.IGNORECASE | re.VERBOSE,
 )
@@ -59,9 +59,9 @@ def hide_secrets_in_words(words: Sequence[str]) -> list[str]:
     shown = []
     for previous, word in pairwise(["", *words]):
         option, _, value = word.partition("=")
-        if _OPTION.fullmatch(previous) and not word.startswith("-"):
+        if _OPTION.fullmatch(previous) and not word.startswith("-") and _LITERAL.match(word):
             shown.append(HIDDEN)
-        elif _OPTION.fullmatch(option) and value:
+        elif _OPTION.fullmatch(option) and value and _LITERAL.match(value):
             shown.append(f"{option}={HIDDEN}")
         else:
             shown.append(hide_secrets(word))

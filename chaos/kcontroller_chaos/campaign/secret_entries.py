@@ -29,12 +29,14 @@ def split_secrets(text: str) -> tuple[str, dict[str, str]]:
     if "env" not in text and "command" not in text:
         return text, {}
     document = tomllib.loads(text)
-    secrets: dict[str, str] = {}
+    taken = _REFERENCE.findall(text)
+    secrets: dict[str, str] = dict.fromkeys(taken, "")
     for env in _env_tables(document):
         for name, value in env.items():
             env[name] = _set_aside(name, value, secrets)
     for table, key in _commands(document):
         table[key] = hide_secrets(table[key], lambda secret: _reference(_COMMAND_VARIABLE, secret, secrets))
+    secrets = {name: value for name, value in secrets.items() if name not in taken}
     if not secrets:
         return text, {}
     heading = text.partition("\n")[0]  # it identifies a shrunk campaign
@@ -74,11 +76,17 @@ def with_secrets(document: Mapping[str, Any], file: str) -> Mapping[str, Any]:
             if isinstance(value, str) and (reference := _REFERENCE.fullmatch(value)):
                 env[name] = value_of(reference)
     for table, key in _commands(restored):
-        table[key] = _REFERENCE.sub(value_of, table[key])
+        written = table[key]
+        table[key] = _REFERENCE.sub(value_of, written)
+        if not missing and hide_secrets(table[key]) != hide_secrets(_REFERENCE.sub("\0", written)):
+            what = (
+                f"a run would store a secret of `{key}`, because of its place in the command or a quote or space in it"
+            )
+            raise UsageError(what, where=file, hint="put it in `env`, and let the program read it from there")
     if missing:
         names = ", ".join(dict.fromkeys(missing))
         what = f"a secret is missing: this copy of the campaign omits it, and the environment lacks {names}"
-        raise UsageError(what, where=file, hint=f"export {names} as in the original campaign")
+        raise UsageError(what, where=file, hint=f"export {names}; the copy shows where each stood in the original")
     return restored
 
 
@@ -103,9 +111,11 @@ def _env_tables(document: Mapping[str, Any]) -> Iterator[dict[str, Any]]:
 
 
 def _commands(document: Mapping[str, Any]) -> Iterator[tuple[dict[str, Any], str]]:
-    """Yields the table and the key of each command line."""
+    """Yields the table and the key of each command line. A `ready` that waits for a line of the log has none."""
     for table in _program_tables(document):
-        yield from ((table, key) for key in _COMMAND_KEYS if isinstance(table.get(key), str))
+        for key in _COMMAND_KEYS:
+            if isinstance(text := table.get(key), str) and not text.startswith("log:"):
+                yield table, key
 
 
 def _program_tables(document: Mapping[str, Any]) -> Iterator[dict[str, Any]]:

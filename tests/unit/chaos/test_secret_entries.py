@@ -82,6 +82,24 @@ def test_a_regression_test_takes_its_secrets_from_the_environment(monkeypatch):
     assert "made-up" not in str(campaign.variations), "shrinking writes this document"
 
 
+def test_a_new_secret_does_not_take_the_variable_of_another():
+    text, secrets = split_secrets(
+        '[system]\ncommand = "serve --password <secret from $COMMAND_SECRET> --token made-up"'
+    )
+    assert secrets == {"COMMAND_SECRET_2": "made-up"}
+    assert "--password <secret from $COMMAND_SECRET> --token <secret from $COMMAND_SECRET_2>" in text
+
+
+@pytest.mark.parametrize(
+    ("option", "value"), [("-p", "made-up"), ("--password", "made-up too"), ("--password", "made-up's")]
+)
+def test_a_reference_in_a_command_is_refused_if_the_run_would_store_its_value(monkeypatch, option, value):
+    monkeypatch.setenv("MINE", value)
+    with pytest.raises(UsageError, match="a run would store a secret of `command`") as raised:
+        with_secrets({"system": {"command": f"serve {option} <secret from $MINE>"}}, "mine.toml")
+    assert "made-up" not in str(raised.value)
+
+
 def test_a_comparison_omits_the_secrets_of_its_variants():
     shown = settings_without_secrets({"env.TOKEN": "made-up", "env.MODE": 1, "system.env": {"SECRET": "made-up"}})
     shown |= settings_without_secrets({"system.command": "serve --password=made-up"})
@@ -125,6 +143,8 @@ def test_a_secret_is_recognised_by_its_name_or_value(name, value, found):
         "java -Dssl.keyStorePassword=SECRET&SECRET -jar a.jar",
         "sh -c 'PGPASSWORD=SECRET psql'",
         "client postgres://me:SECRET@db/a",
+        "sh -c 'export DB_PASS=SECRET; exec client --secret-key SECRET'",
+        "client '--password' 'SECRET' http://db/a?token=SECRET&port={port}",
     ],
 )
 def test_a_command_loses_only_its_secrets(command):
@@ -139,6 +159,7 @@ def test_a_command_loses_only_its_secrets(command):
         "client --password-file=/run/a --password= --password -v",
         "./get-token now --tokens 5",
         "sh -c 'PGPASSWORD=$PASSWORD psql --password=\"${PASSWORD}\"'",
+        "psql --no-password orders --fencing-token 5 --token {id} --token=$1",
         "client http://{host}:{port}/a@b",
     ],
 )
