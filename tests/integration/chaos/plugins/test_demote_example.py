@@ -15,8 +15,9 @@ pytestmark = pytest.mark.simulated
 EXAMPLE = Path(__file__).parents[4] / "docs/examples/demote"
 CODE = (EXAMPLE / "demote.py").read_text()
 SECTIONS = (EXAMPLE / "demote.toml").read_text().split("\n\n")
-CAMPAIGN = "\n\n".join(section for section in SECTIONS if 'kind = "produce"' not in section)
-"""Without the producer, which takes most of a simulated run's time."""
+WITHOUT_PRODUCER = "\n\n".join(section for section in SECTIONS if 'kind = "produce"' not in section)
+"""The producer takes most of a simulated run's time."""
+CAMPAIGN = WITHOUT_PRODUCER.replace("[[topics]]", "[thresholds]\nchoices_differed = 1\n\n[[topics]]")
 OPTION = ", brokers = [0]"
 IGNORING = CODE.replace("return broker in self.demoted", "return False")
 LEADER_LEAVES = """
