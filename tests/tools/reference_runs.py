@@ -12,6 +12,7 @@ from typing import Any
 from kcontroller_chaos.campaign import load_campaign
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.catalogue.key import parameters
 from pytest_kcontroller.cluster.capabilities import ENSEMBLE_LINK_CAPABILITIES, PEERS, PROGRAM_CAPABILITIES
 from pytest_kcontroller.errors import UsageError
@@ -143,12 +144,14 @@ class Scenario:
         if self.design.get("joins") == "in-order":
             system["ready"] = "log:joined"
         duration_s = round(max(fault["at_s"] + fault["duration_s"] for fault in self.faults) + 3, 1)
+        names = [invariant.name for invariant in from_entries(self.invariants())]  # the drawn faults may miss some
         document = {
             "campaign": {"name": "reference", "duration_s": duration_s, "overtime_s": 120, "seeds": f"{self.seed}"},
             "cluster": self.cluster,
             "system": system,
             "faults": self.faults,
             "invariants": self.invariants(),
+            "thresholds": {"may_be_unused": names},
         }
         directory.mkdir(parents=True, exist_ok=True)
         file = directory / "campaign.toml"
