@@ -46,6 +46,8 @@ def test_the_benchmark_of_outages_measures_every_row() -> None:
     for fault, (simulated_s,) in rows.items():
         if fault in ("killed-leader", "paused-follower"):
             assert 12 < simulated_s < 19, f"{fault} lasts until the session of 18 s expires"
+        elif fault in ("isolated-leader", "leader-without-zookeeper"):
+            assert 60 <= simulated_s < 61, f"{fault} lasts for two request timeouts, as with Java's producer"
         else:
             assert 30 <= simulated_s < 31, f"{fault} lasts until the request times out after 30 s"
 
