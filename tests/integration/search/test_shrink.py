@@ -244,7 +244,7 @@ def test_real_nodes_retry_a_candidate(tmp_path: Path) -> None:
     (tmp_path / "joins.toml").write_text(JOINS)
     value, output = kcontroller("campaign", "run", "joins.toml", "--seeds", 1)
     assert value["status"] == 1, output
-    value, output = kcontroller("shrink", value["runs"][0]["directory"], "--plays", 2, "-o", "small.toml")
+    value, output = kcontroller("shrink", value["runs"][0]["directory"], "--tries", 2, "-o", "small.toml")
     assert value["status"] == 0, output
     untested, violated = ["unknown", "unknown"], ["violated"]
     assert [(one["actions"], one["verdicts"]) for one in value["tried"]] == [
