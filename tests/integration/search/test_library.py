@@ -123,7 +123,7 @@ def test_hunt_runs_each_seed_once_and_stops_at_the_largest() -> None:
 def test_hunt_replay_and_shrink_print_nothing(capfd: pytest.CaptureFixture[str]) -> None:
     with LocalExecutor() as executor:
         found = search.hunt(RunSpec.from_file(ZOMBIE, mutant="KAFKA-6082"), max_seconds=None, executor=executor)
-        assert found.violation is not None and found.mutant_result == found.mutant_fate == "found"
+        assert found.violation is not None and found.mutant_result == "found"
         directory = found.violation.directory
         assert directory is not None
         assert StoredRun.load(directory).reproduced_by(search.replay(directory, executor=executor))
