@@ -29,6 +29,7 @@ RELEASES = {
     "1.2.0": "58914a6b",
     "1.2.1": "0e6769cf",
     "1.3.0": "a37f35be",
+    "2.0.0": "8e899139",
 }
 """The commit of each release. The commits up to 0.3.0 all report the version 0.1.0."""
 

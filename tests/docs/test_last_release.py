@@ -24,24 +24,20 @@ from tests.tools.projects import install
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "a37f35be"  # 1.3.0
-UPGRADED: dict[str, str] = {
-    "docs/examples/upstream/test_unclean_election.py:1": "If the test loses records on purpose",
-    "docs/2-other-uses/draining.md:219": "To rehearse a bad plan, write it by hand",
-    "docs/2-other-uses/draining.md:253": "To rehearse a bad plan, write it by hand",
-}
+RELEASE = "8e899139"  # 2.0.0
+UPGRADED: dict[str, str] = {}
 """The examples that no longer work, each with a phrase from the table in CHANGELOG.md or changes/*.breaking.md."""
 
-PARTS = {"README.md": 4, "docs/1-manual": 52, "docs/2-other-uses": 92, "docs/3-reference": 62, "docs/examples": 35}
+PARTS = {"README.md": 4, "docs/1-manual": 51, "docs/2-other-uses": 87, "docs/3-reference": 57, "docs/examples": 35}
 """The user docs, and the number of examples in each part that need no server."""
-ON_SERVERS = 19
+ON_SERVERS = 16
 """The number of the other examples."""
 LANGUAGES = ("python", "toml", "ini", "diff")
-FAILS_ON_PURPOSE = r"--mutant|5-plugins.md:(49|204) |cluster-tool.md:(65|83) "
+FAILS_ON_PURPOSE = r"--mutant|5-plugins.md:(49|198) |cluster-tool.md:(65|83) "
 ONLY_PARSED = (
     r"kcontroller (doctor|gc|up|node|runner|report|pack|replay|conform) |--(controllers|executor|kafka-release|shard) "
-    r"|docker|shrink runs/explore|5-plugins.md:23[23] |(service-.*|kafka-guide).md:|^docs/examples/"
-    r"|(5-plugins.md:(29|89)|plugin-checks.md:3|cli.md:170|hunting.md:(169|186)) "  # other commands do the same
+    r"|docker|shrink runs/explore|5-plugins.md:22[67] |(service-.*|kafka-guide).md:|^docs/examples/"
+    r"|(5-plugins.md:(29|89)|plugin-checks.md:3|cli.md:130|hunting.md:(132|145)) "  # other commands do the same
 )
 """Matches `PAGE:LINE COMMAND` if it needs real servers, other runs or the reader's files, or takes too long."""
 NEEDS_SERVER = (

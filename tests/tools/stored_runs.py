@@ -43,6 +43,7 @@ RELEASED_SCHEMAS = {
     "1.2.0": 18,
     "1.2.1": 18,
     "1.3.0": 18,
+    "2.0.0": 20,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -71,6 +72,8 @@ RELEASED_VERDICTS = {
     | dict.fromkeys(("explore", "retiring", "twice"), "violated"),
     "1.3.0": dict.fromkeys(("lenient", "real", "sigterm", "spread", "ties", "uncalled", "unspread"), "held")
     | dict.fromkeys(("explore", "known", "raising"), "violated"),
+    "2.0.0": dict.fromkeys(("dropped", "health", "rejected", "slow", "turns", "unused"), "held")
+    | dict.fromkeys(("explore", "gate", "known"), "violated"),
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -87,6 +90,8 @@ and `finds` has a shrunk campaign and a regression test.
 In that of 1.2.1, `retiring` ran on processes with the plugin `team_rules.py`, and `single` on Kafka's brokers.
 That of 1.3.0 has the plugin `team.py`. `lenient` and `ties` depend on that release's defaults, and `sigterm`, `unspread`
 and `known` use former names. `real` ran on processes, and `explore` has a shrunk campaign and a regression test.
+That of 2.0.0 also has a `team.py` and such an `explore`. `rejected` and `dropped` have a fault on Produce whose target
+names a partition, and `slow` delays clients. `gate` misses a threshold. `health` ran on processes, with a health check.
 """
 
 _FREE_FORM = (
