@@ -74,6 +74,8 @@ CLIENT_RECOVERY_STEPS = 5
 """A client gets this many `step_us` to recover: 10 s, which is librdkafka's longest wait before it reconnects."""
 CLIENT_IDLE_INTERVALS = 2
 """A client may be idle for this many of its usual intervals between writes."""
+AFTER_HEALING_US = 5_000_000
+"""For this long after healing, an acknowledgement or a passed health check may still show the state from before a fault."""
 WRITE_BACK_US = 30_000_000
 """When appended data is on disk without a flush: Linux's default of vm.dirty_expire_centisecs."""
 

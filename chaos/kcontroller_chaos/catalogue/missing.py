@@ -15,7 +15,15 @@ from kcontroller_chaos.invariants import Invariant, for_run
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.precedence import is_builtin
 
-CONDITIONS = ("needs_records", "needs_consumers", "needs_expect", "needs_audit", "needs_controllers", "timed")
+CONDITIONS = (
+    "needs_records",
+    "needs_commands",
+    "needs_consumers",
+    "needs_expect",
+    "needs_audit",
+    "needs_controllers",
+    "timed",
+)
 ATTRIBUTES = ("name", "kind", "expected", "source", "any_program", *CONDITIONS)
 _FILE = Path(__file__).with_suffix(".json")  # exists only in the container
 CALLERS_INVARIANTS: list[dict[str, Any]] = json.loads(_FILE.read_bytes()) if _FILE.exists() else []

@@ -250,6 +250,7 @@ class HealthCheckedLine(Line):
     status: ReadOnly[int | None]
     problem: ReadOnly[str]
     log: ReadOnly[str]
+    provisional: ReadOnly[bool]
 
 class HoldReachedLine(Line):
     kind: ReadOnly[Literal["hold.reached"]]
@@ -605,6 +606,21 @@ class TriggerMissedLine(Line):
     trigger: ReadOnly[str]
     waited_s: ReadOnly[float]
 
+class WorkloadAwaitedLine(Line):
+    kind: ReadOnly[Literal["workload.awaited"]]
+    workload: ReadOnly[str]
+    copy: ReadOnly[int]
+    healed_us: ReadOnly[int]
+    since_us: ReadOnly[int]
+
+class WorkloadCrashedLine(Line):
+    kind: ReadOnly[Literal["workload.crashed"]]
+    workload: ReadOnly[str]
+    copy: ReadOnly[int]
+    status: ReadOnly[int]
+    output: ReadOnly[list[str]]
+    log: ReadOnly[str]
+
 class WorkloadExitedLine(Line):
     kind: ReadOnly[Literal["workload.exited"]]
     workload: ReadOnly[str]
@@ -922,6 +938,10 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.TopicDeletionComplete], /) -> tuple[TopicDeletionCompleteLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.TriggerMissed], /) -> tuple[TriggerMissedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.WorkloadAwaited], /) -> tuple[WorkloadAwaitedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.WorkloadCrashed], /) -> tuple[WorkloadCrashedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadExited], /) -> tuple[WorkloadExitedLine, ...]: ...
     @overload

@@ -15,15 +15,13 @@ from kcontroller_chaos.history.operations import TOPIC_READ
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import WORKLOAD
 from kcontroller_chaos.workloads.process import OperationRecorder
-from kcontroller_chaos.workloads.topic_logs import is_unwritten, read_topic
+from kcontroller_chaos.workloads.topic_logs import LEADER_S, is_unwritten, read_topic
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.ports import Clock
 
 POLL_US = 500_000
-LEADER_S = 3.0
-"""The time for a leader to respond after the last fault, before KC_TIMEOUT_SCALE."""
 
 
 class ExpectedMessages:

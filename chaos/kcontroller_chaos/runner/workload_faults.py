@@ -66,7 +66,7 @@ class _Kill(_OnCopies):
         while any(copy.is_starting for copy in copies):
             await on.clock.sleep_us(POLL_US)
         if not all(copy.ready.is_set() for copy in copies):
-            raise EnvironmentFailure(f"the run ended before {on.target} was ready again")
+            raise EnvironmentFailure(f"{on.target} did not become ready again")
 
     def within_s(self, on: Injection) -> float:
         return KILL_S

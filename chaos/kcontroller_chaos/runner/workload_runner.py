@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.history.operations import CATCH_UP, EXITED
+from kcontroller_chaos.runner.applications import Applications
 from kcontroller_chaos.runner.consumer_limits import is_consumer, limit_after_kills_s
 from kcontroller_chaos.runner.fault_runner import describe_exception
 from kcontroller_chaos.workloads.command.copies import Copy
@@ -58,11 +59,21 @@ class _Group:
 
 
 class WorkloadRunner:
-    """The workloads of one run. Their tasks belong to `tasks`, so a workload that raises ends the run."""
+    """The workloads of one run. Their tasks belong to `tasks`, so a workload that raises ends the run.
+
+    With `applications`, the commands are under test, and their crashes need not end it.
+    """
 
     def __init__(
-        self, cluster: Cluster, clock: Clock, record: Record, recorder: OperationRecorder, tasks: Nursery
+        self,
+        cluster: Cluster,
+        clock: Clock,
+        record: Record,
+        recorder: OperationRecorder,
+        tasks: Nursery,
+        applications: Applications | None = None,
     ) -> None:
+        self._applications = applications
         self._cluster = cluster
         self._clock = clock
         self._record = record
@@ -129,6 +140,8 @@ class WorkloadRunner:
 
     def _add_copy(self, command: Command, process: Process) -> Copy:
         copy = Copy(process._ready)
+        if self._applications is not None:
+            self._applications.add(process.workload, command, copy)
         if command.ready:
             self._ready.append(copy.ready)
         for target in targets_of_copy(process.workload, process.number):
@@ -139,10 +152,15 @@ class WorkloadRunner:
     async def _run_copy(self, spec: WorkloadSpec, command: Command, process: Process, copy: Copy) -> None:
         try:
             await _call(spec, "run", partial(command.run_copy, copy=copy), process)
+        except WorkloadError as error:
+            if self._applications is None:
+                raise
+            await self._applications.handle_failure(error, process.number)
+        else:
+            if process.running:
+                self._record(WorkloadExited(workload=spec.id, copy=process.number))
         finally:
             copy.finished = True
-        if process.running:
-            self._record(WorkloadExited(workload=spec.id, copy=process.number))
 
     async def wait_until_ready(self) -> None:
         """Waits for every client that has `ready`. One that does not get ready raises in its own task.

@@ -20,6 +20,7 @@ from kcontroller_chaos.history.operations import (
     OK,
     PRODUCE,
     STOPPED,
+    Operation,
     OperationLog,
 )
 from pytest_kcontroller.cluster.contract import Cluster
@@ -69,7 +70,8 @@ class OperationRecorder:
             self.command_topics[fields["topic"]] = None
         return Invocation(self, self._count - 1)
 
-    def complete(self, operation: int, outcome: str, fields: dict[str, Any], *, t_us: int | None = None) -> None:
+    def complete(self, operation: int, outcome: str, fields: dict[str, Any], *, t_us: int | None = None) -> Operation:
+        """Records the completion, and returns it as it is stored."""
         if operation not in self._open:
             raise ValueError(f"operation {operation} is already complete")
         step = self._write(self._open[operation] | {"type": outcome}, fields, t_us)
@@ -80,6 +82,7 @@ class OperationRecorder:
         elif outcome == OK and step["f"] == EXPECT:
             self.expected[step["topic"]].append(step["value"])
         self.succeeded[self._open.pop(operation)["workload"]] += outcome == OK
+        return step
 
     def abandon_open(self, workloads: Collection[str]) -> None:
         """Completes every open operation of these workloads as `info`."""

@@ -9,6 +9,7 @@ from itertools import count
 from typing import Any, TypeVar
 
 from kcontroller_chaos.analysis.faults import all_fault_periods
+from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -25,7 +26,7 @@ _ID = re.compile(r"[A-Za-z0-9_-]{0,100}")
 
 @dataclass(kw_only=True, eq=False)
 class HealthyAfterHealing(ZnodeInvariant):
-    """Your command exits with status 0 before the first fault, and again after the last healing."""
+    """Your command exits with status 0 before the first fault, after the last healing, and at the end."""
 
     rule = "healthy-after-healing"
     kind = LIVENESS
@@ -63,13 +64,18 @@ class HealthyAfterHealing(ZnodeInvariant):
             return Verdict.unknown("the run ended before the health check after healing had a result")
 
         result = results[-1]  # a test may check several times
+        if result.get("provisional"):
+            return Verdict.unknown("the health check passed after healing, but the run ended before it ran again")
         for period in all_fault_periods(history):
             if period.fault is not None and period.end_us > result["since_us"]:
                 return Verdict.unknown(f"the fault {period.fault} was not healed before the health check")
         if result["status"] == 0:
             return Verdict.of(1)
         witness = {"t_us": result["t_us"], "status": result["status"], "log": result["log"]}
-        return Verdict.violated(1, seen=result["problem"], where="after healing", witness=witness)
+        where = "after healing"
+        if len(results) > 1 and results[-2].get("provisional"):
+            where = f"at the end, although it had passed after healing, at {seconds(results[-2]['t_us'])}"
+        return Verdict.violated(1, seen=result["problem"], where=where, witness=witness)
 
 
 def health_checks_in(invariants: Iterable[Invariant]) -> tuple[HealthyAfterHealing, ...]:

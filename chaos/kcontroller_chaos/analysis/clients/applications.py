@@ -45,6 +45,11 @@ class Application:
         return {*self.consumes, *(entry["source"] for entry in self.expect if entry.get("source"))}
 
     @property
+    def has_input(self) -> bool:
+        """Whether its work is given, so that its records show whether it has done it."""
+        return bool(self.input_topics) or any(entry.get("messages") for entry in self.expect)
+
+    @property
     def outputs(self) -> list[str]:
         return [topic for entry in self.expect for topic in (entry["topic"], *entry.get("alternatives", ()))]
 

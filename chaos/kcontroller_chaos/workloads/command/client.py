@@ -49,10 +49,14 @@ class Launch:
     def stdout(self) -> Path:
         return self.log.with_suffix(".out.log")
 
-    def failure(self, what: str, hint: str = "") -> EnvironmentFailure:
-        """Returns an error that quotes the client's last lines, preferably those on stderr."""
+    def last_output(self) -> tuple[Path, list[str]]:
+        """Returns the client's last lines with their file, preferably those on stderr."""
         lines = last_lines(self.log)
-        log, lines = (self.log, lines) if lines else (self.stdout, last_lines(self.stdout))
+        return (self.log, lines) if lines else (self.stdout, last_lines(self.stdout))
+
+    def failure(self, what: str, hint: str = "") -> EnvironmentFailure:
+        """Returns an error that quotes the client's last lines."""
+        log, lines = self.last_output()
         quote = "".join(f"\n    {line}" for line in lines)
         ending = f"; the last lines of {log}:{quote}" if lines else "; it printed nothing"
         return EnvironmentFailure(f"{self.name} {what}{ending}", hint=hint)
@@ -64,6 +68,15 @@ class Launch:
             hint="print one step per line, and logs on stderr "
             "(see the source checkout's docs/2-other-uses/service-workloads.md)",
         )
+
+
+class ClientExitError(EnvironmentFailure):
+    """A client exited by itself, with an error."""
+
+    def __init__(self, launch: Launch, status: int, hint: str) -> None:
+        self.launch = launch
+        self.status = status
+        super().__init__(launch.failure(f"exited with status {status}").what, hint=hint)
 
 
 class Client:
@@ -118,7 +131,7 @@ class Client:
         return [] if root is None else descendants(root)
 
     async def stop(self, grace_s: float) -> None:
-        """Sends SIGTERM, and SIGKILL after `grace_s`."""
+        """Sends SIGTERM to the main process, and to the others once it has exited. SIGKILL follows after `grace_s`."""
         self.stopped = self.is_running
         await self._process.stop(grace_s)
 
@@ -140,9 +153,11 @@ class Client:
         return status
 
     async def _wait_for_exit(self) -> None:
-        """The other processes die with the main one, unless `terminate` gave them time to shut down."""
+        """The other processes die with the main one, unless `stop` or `terminate` gave them time to shut down."""
         status = await self._process.wait_child()
-        if not self.interrupted:
+        if self.stopped and _ADOPTS_ORPHANS:
+            send(signal.SIGTERM, self._pids())  # a shell does not forward it
+        elif not self.interrupted:
             self._process.request_kill()
         await self._process.wait()
         self._reader.poll()  # so that no line is dated after the exit that a fault records

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 
+from kcontroller_chaos.analysis.clients.activity import Activity
 from kcontroller_chaos.workloads.command.client import Client
 
 
@@ -16,6 +17,8 @@ class Copy:
     """Set once the latest process has started, and has met the workload's `ready` if there is one."""
     client: Client | None = None
     """The latest process."""
+    activity: Activity = field(default_factory=Activity)
+    """What all its processes have printed."""
     restart: asyncio.Event = field(default_factory=asyncio.Event)
     """Set by the healing of the fault that ended the process."""
     restarts: int = 0

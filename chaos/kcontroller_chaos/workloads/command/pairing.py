@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from itertools import chain
+from typing import Any
 
+from kcontroller_chaos.analysis.clients.activity import Activity
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
@@ -36,8 +38,17 @@ class Pairing:
     """Records the steps of the copy `copy` of `copies`. Its thread N becomes the process `N * copies + copy`."""
 
     def __init__(
-        self, recorder: OperationRecorder, workload: str, *, copy: int, copies: int, started_us: int, final: bool
+        self,
+        recorder: OperationRecorder,
+        workload: str,
+        *,
+        copy: int,
+        copies: int,
+        started_us: int,
+        final: bool,
+        activity: Activity,
     ) -> None:
+        self._activity = activity
         self._recorder = recorder
         self._workload = workload
         self._copy = copy
@@ -52,11 +63,12 @@ class Pairing:
 
     def add(self, step: Step) -> None:
         """Records a step. Raises InvalidStepError if it contradicts an earlier one."""
+        self._activity.printed.add(step.f)
         if step.f == CLIENT_PRODUCE:
             self._add_produce(step)
             return
         if step.f == EXPECT:  # it may come in the middle of another operation
-            self._recorder.complete(self._invoke(step, step.earliest_us).id, step.type, {}, t_us=step.latest_us)
+            self._complete(self._invoke(step, step.earliest_us), step, {})
             return
         opened = self._open.get(step.process)
         if step.type == INVOKE:
@@ -71,7 +83,7 @@ class Pairing:
         else:
             _check_completes(step, opened.step)
             del self._open[step.process]
-        self._recorder.complete(opened.id, step.type, step.fields, t_us=max(step.latest_us, opened.start_us))
+        self._complete(opened, step, step.fields)
         self._idle_since_us[step.process] = step.earliest_us
 
     def _add_produce(self, step: Step) -> None:
@@ -89,7 +101,11 @@ class Pairing:
             opened = self._invoke(step, self._started_us if step.start_us is None else step.start_us)
         if not sending:
             del self._sending[key]
-        self._recorder.complete(opened.id, step.type, step.fields, t_us=max(step.latest_us, opened.start_us))
+        self._complete(opened, step, step.fields)
+
+    def _complete(self, opened: _Open, step: Step, fields: dict[str, Any]) -> None:
+        stored = self._recorder.complete(opened.id, step.type, fields, t_us=max(step.latest_us, opened.start_us))
+        self._activity.add(stored, opened.start_us)
 
     def close(self) -> None:
         """Completes the open operations as `info`. Call it after the client has exited."""

@@ -1,0 +1,121 @@
+"""Treats a campaign's Kafka clients as the system under test: records their crashes, and waits for their producers."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from kcontroller_chaos.analysis.clients.applications import missing_feature
+from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
+from kcontroller_chaos.campaign.specs import WorkloadSpec
+from kcontroller_chaos.feed import Feed
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
+from kcontroller_chaos.invariants.producers_recover import ProducersRecover
+from kcontroller_chaos.workloads.command.client import ClientExitError
+from kcontroller_chaos.workloads.command.copies import Copy
+from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.workloads.topic_logs import LEADER_S, is_unwritten
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.errors import WorkloadError
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.history import NodeRefusedRequest, Record, WorkloadAwaited, WorkloadCrashed
+from pytest_kcontroller.runtime.nursery import Nursery, wait_done
+from pytest_kcontroller.runtime.ports import Clock
+
+POLL_US = 100_000
+
+
+def producer_wait_s(specs: Iterable[WorkloadSpec]) -> float:
+    """Returns the longest time that `wait_for_producers` takes, before KC_TIMEOUT_SCALE."""
+    commands = [spec.workload for spec in specs if isinstance(spec.workload, Command)]
+    limits_s = [command.catch_up_s for command in commands if not command.catches_up]
+    return AFTER_HEALING_US / 1e6 + max(limits_s) if limits_s else 0
+
+
+class _Application(NamedTuple):
+    command: Command
+    copies: list[Copy]
+
+
+class Applications:
+    """The `command` workloads of a run on brokers.
+
+    The replay of an older run lacks the `invariants` that read these events. A crash then ends the run, so it cannot hold.
+    """
+
+    def __init__(self, cluster: Cluster, feed: Feed, clock: Clock, record: Record, invariants: Collection[str]) -> None:
+        self._cluster = cluster
+        self._feed = feed
+        self._clock = clock
+        self._record = record
+        self._invariants = invariants
+        self._applications: dict[str, _Application] = {}
+        self.has_fault_begun = False
+
+    def add(self, workload: str, command: Command, copy: Copy) -> None:
+        """Adds the workload's next copy."""
+        self._applications.setdefault(workload, _Application(command, [])).copies.append(copy)
+
+    async def handle_failure(self, error: WorkloadError, copy: int) -> None:
+        """Records a crash that a fault can have caused. Raises WorkloadError for any other failure."""
+        application = self._applications[error.workload]
+        cause = error.__cause__
+        if isinstance(cause, ClientExitError) and self._is_under_test(application):
+            log, lines = cause.launch.last_output()
+            self._record(
+                WorkloadCrashed(
+                    workload=error.workload, copy=copy, status=cause.status, output=lines, log=f"logs/{log.name}"
+                )
+            )
+            return
+
+        self._feed.poll()
+        why = missing_feature(build_history(self._feed.of(NodeRefusedRequest.kind)))
+        if why and not await self._has_worked(application):
+            what = f"the workload {error.workload} did no work, and {why}\n{error}"
+            raise WorkloadError(what, workload=error.workload) from cause
+        raise error
+
+    def _is_under_test(self, application: _Application) -> bool:
+        if not self.has_fault_begun or ApplicationsStayUp.name not in self._invariants:
+            return False
+        has_met_ready = bool(application.command.ready)  # the faults have waited for it
+        return has_met_ready or any(copy.activity.succeeded for copy in application.copies)
+
+    async def _has_worked(self, application: _Application) -> bool:
+        """A client with `expect` need not print steps."""
+        if any(copy.activity.has_worked for copy in application.copies):
+            return True
+        for entry in application.command.expect:
+            if not await is_unwritten(self._cluster, entry["topic"], scaled(LEADER_S)):
+                return True
+        return False
+
+    async def wait_for_producers(self, healed_us: int) -> None:
+        """Waits for one more acknowledgement of each running producer, unless its input decides what it must do."""
+        if not self.has_fault_begun or ProducersRecover.name not in self._invariants:
+            return
+        since_us = max(self._clock.now_us(), healed_us + AFTER_HEALING_US)
+        async with Nursery() as tasks:
+            waits = []
+            for workload, (command, copies) in self._applications.items():
+                for number in () if command.catches_up else range(len(copies)):
+                    event = WorkloadAwaited(workload=workload, copy=number, healed_us=healed_us, since_us=since_us)
+                    waits.append(tasks.start(self._wait_for_producer(event), name=f"wait for {workload}/{number}"))
+            for wait in waits:
+                await wait_done(wait)
+
+    async def _wait_for_producer(self, wait: WorkloadAwaited) -> None:
+        """Records `wait` when it ends. A copy that has printed nothing yet may still be a producer."""
+        command, copies = self._applications[wait.workload]
+        copy = copies[wait.copy]
+        activity = copy.activity
+        until_us = wait.since_us + round(scaled(command.catch_up_s) * 1e6)
+        while not copy.finished and (activity.is_producer or not activity.printed):
+            latest = activity.acknowledgements[-1:]
+            has_recovered = any(ack.shows_recovery(wait.healed_us, wait.since_us) for ack in latest)
+            if has_recovered or self._clock.now_us() >= until_us:
+                self._record(wait)
+                return
+            await self._clock.sleep_us(POLL_US)
