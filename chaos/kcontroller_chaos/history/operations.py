@@ -19,13 +19,16 @@ Besides the common fields, a step has those of its `f`:
 - `client-expect`: a `command`'s `expect`: `topic`, `value`.
 - `topic-read`: the final read of a `topic` that `expect` names. Added by `ok`: `due_ends` (`[partition, offset]` when the
   wait for the messages began), and `logs`, each with `partition`, `start`, `end`, `doubt` (why it is incomplete), and the
-  committed `records` and the `aborted` ones as `[offset, leader_epoch, timestamp_ms, key, value, headers]`. Bytes are
-  UTF-8 with Python's `surrogateescape`. `markers` has the offsets of transaction markers. The optional `empty_when_healed`
-  is true for an output topic that had no record when the last fault had healed. The optional `seen_ends` has
-  `[partition, offset, t_us]`: the last time at which the wait saw a partition end at that offset.
+  committed `records` and the `aborted` ones as `[offset, leader_epoch, timestamp_ms, key, value, headers]`. `markers` has
+  the offsets of transaction markers. The optional `empty_when_healed` is true for an output topic that had no record when
+  the last fault had healed. The optional `seen_ends` has `[partition, offset, t_us]`: the last time at which the wait saw
+  a partition end at that offset.
 - `admin-request`: `what`, `topic`, `node`, `timeout_ms`, `expected_error`, `expected_value`. Added by `ok`:
   `responded`, and `value` or `error`.
 - `probe`: a request of the `probe` workload: `api`, `node`. It is `ok` if there was a response, whatever its errors.
+
+A record's bytes are stored as UTF-8 with Python's `surrogateescape`. Before schema 21, only `topic-read` did that, and
+other reads replaced invalid bytes.
 
 A `produce` is one record. The records of a batch after the first have `batch_index`. Those of the `probe` workload have
 `probe: true`: they are sent to any broker, so their failure is no outage.

@@ -8,7 +8,8 @@ allow. `final_logs` and `replicas` compare the two, with a `tally` for each inva
 Users' clients: `writes` compares their `write` operations with the final reads. `applications` has the record steps of
 `command` clients, `consumers` checks what they processed, and `progress` finds where a consumer skipped. After a
 kill, `restarts` decides whether a consumer was still catching up, `backlog` which messages it had not reached (by their
-`write_times`), and `rejoining` whether the run was aborted too early.
+`write_times`), and `rejoining` whether the run was aborted too early. `activity` has what each copy has shown of its
+work, and `values` the text that stands for a record's bytes.
 
 Tests: `tracked` checks a topic's `messages`. `matching` finds their records in the logs, and `losses` explains those that
 are gone. `reported_identities` gives the message of a report without a record. `arrivals` gives a campaign's `expectation`

@@ -25,6 +25,7 @@ from kcontroller_chaos.analysis.clients.settings import Settings
 from kcontroller_chaos.analysis.clients.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.clients.timeouts import stored_after_timeout
+from kcontroller_chaos.analysis.clients.values import EXACT_SCHEMA
 from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
 from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
@@ -101,7 +102,8 @@ class Analysis:
             return TRANSACTIONS if is_kafka and (commands or history.of(HealthChecked)) else None
 
         self.completed = Completed()
-        ledger = Ledger(self.completed.counting(history.operations()), commands, gaps_by, is_kafka=is_kafka)
+        steps = self.completed.counting(history.operations())
+        ledger = Ledger(steps, commands, gaps_by, is_kafka=is_kafka, has_exact_values=history.schema >= EXACT_SCHEMA)
         causes = Causes(history, ledger.partitions)
         consumers = Consumers(history, ledger, causes)
         self.consumers = consumers.tally

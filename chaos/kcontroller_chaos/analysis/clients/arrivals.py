@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterator, Mapping
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
@@ -27,6 +27,7 @@ from kcontroller_chaos.analysis.clients.tracked import (
     Finding,
     TopicCheck,
 )
+from kcontroller_chaos.analysis.clients.values import EXACT_SCHEMA, as_text, describe_misprint, is_misprinted, is_plain
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
@@ -64,6 +65,7 @@ class Arrivals:
         self._printed = defaultdict[str, list[object]](list)
         self._acknowledged = defaultdict[str, set[str]](set)
         self._processed = defaultdict[tuple[str, str], list[Mention]](list)
+        self._printed_as_processed = defaultdict[tuple[str, str], set[str | None]](set)
         self.findings: list[Finding] = []
         self.notes: list[str] = []
         self.empty_when_healed: set[str] = set()
@@ -98,6 +100,7 @@ class Arrivals:
             self._printed[step["topic"]].append(step["value"])
         elif step["f"] == CLIENT_CONSUME:
             self._processed[step["workload"], step["topic"]].append(consumer_report(step.get("value"), step["t_us"]))
+            self._printed_as_processed[step["workload"], step["topic"]].add(step.get("value"))
         elif step["f"] in (PRODUCE, CLIENT_PRODUCE) and step["value"] is not None:
             self._acknowledged[step["topic"]].add(step["value"])
 
@@ -121,7 +124,11 @@ class Arrivals:
         if expected and (why := self._excuse_for_no_output(entry)):
             yield _doubt(NOTHING_LOST, f"nothing arrived in {entry.topic!r}, and {why}")
             return
+        if self._has_misprinted_identities(entry, topics):
+            yield _doubt(NOTHING_LOST, describe_misprint("an `expect` step", entry.topic))
+            return
         for topic in topics:
+            yield from self._drop_misprinting_consumers(topic)
             if expected and self._missing_feature:
                 yield from self._drop_idle_consumers(topic)
             if _has_equal_values(topic) and topic.consumers:
@@ -153,6 +160,33 @@ class Arrivals:
             return ""
         working = {name for (name, _), reports in self._processed.items() if reports}
         return missing_feature(self._history, has_consumed=working.issuperset(writers))
+
+    def _has_misprinted_identities(self, entry: Expectation, topics: Sequence[Topic]) -> bool:
+        """Whether `expect` steps may have decoded identities with loss. Unexpected plain text stays a violation."""
+        if entry.source or entry.messages is not None or self._history.schema < EXACT_SCHEMA:
+            return False
+        printed = set(map(str, self._printed[entry.topic]))
+        stored: set[str] = set()
+        for topic in topics:
+            assert topic.identity is not None
+            identities = map(topic.identity, records_of(topic.logs))
+            stored |= {as_text(identity) for identity in identities if isinstance(identity, bytes)}
+        unexpected = [identity for identity in stored - printed if not is_plain(identity)]
+        return is_misprinted(printed, stored, unexpected)
+
+    def _drop_misprinting_consumers(self, topic: Topic) -> Iterator[Finding]:
+        """Leaves the consumers whose steps do not show their records out of the checks, and yields a doubt for each."""
+        if not topic.consumers or self._history.schema < EXACT_SCHEMA:
+            return
+        records = [record for log in topic.logs.values() for record in (*log.records, *log.aborted)]
+        stored = {None if record.value is None else as_text(record.value) for record in records}
+        consumers = dict(topic.consumers)
+        for name in topic.consumers:
+            printed = self._printed_as_processed[name, topic.name]
+            if is_misprinted(printed, stored, stored - printed):
+                del consumers[name]
+                yield _doubt(NOTHING_LOST, describe_misprint(f"the consumer {name}", topic.name))
+        topic.consumers = consumers
 
     def _drop_idle_consumers(self, topic: Topic) -> Iterator[Finding]:
         """Leaves the consumers that processed nothing in any topic out of the checks, and yields a doubt for each."""

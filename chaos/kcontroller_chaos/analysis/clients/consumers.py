@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from kcontroller_chaos.analysis.clients.applications import Application, missing_feature
 from kcontroller_chaos.analysis.clients.causes import Causes
 from kcontroller_chaos.analysis.clients.entries import (
@@ -12,6 +14,7 @@ from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.progress import Progress, Skip
 from kcontroller_chaos.analysis.clients.restarts import last_restart
 from kcontroller_chaos.analysis.clients.tally import Tally
+from kcontroller_chaos.analysis.clients.values import describe_misprint, is_misprinted, quote_value
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import STEP_US
 from kcontroller_chaos.history.operations import EXITED, OK
@@ -37,6 +40,11 @@ class Consumers:
         for name, application in ledger.applications.items():
             for topic in application.consumes:
                 partitions = {tp: partition for tp, partition in sorted(ledger.partitions.items()) if tp.topic == topic}
+                if ledger.has_exact_values and _has_misprinted(application, topic, partitions.values()):
+                    self.tally.doubt(describe_misprint(f"the consumer {name}", topic))
+                    continue
+                if ledger.has_exact_values and topic in ledger.misreported:
+                    self.tally.doubt(ledger.misreported[topic])
                 self._check_topic(name, application, topic, partitions)
 
         self.skipped: int | None = self.tally.violations
@@ -109,11 +117,13 @@ class Consumers:
             may_reach = is_passed_again is not None and not is_passed_again(offset)
             skip = None if may_reach else progress.skip_of(offset)
             if skip is not None and value not in spread and self._is_final(skip, application):
-                seen = f"the log has {value!r} at offset {offset}, but the consumer {name} never processed it"
+                seen = (
+                    f"the log has {quote_value(value)} at offset {offset}, but the consumer {name} never processed it"
+                )
                 witness = {"value": value, "consumer": name, "t_us": skip.to_us}
                 self.tally.violate(tp, offset, f"{seen}: {skip.describe(self._history)}", **witness)
             else:
-                behind.append(f"{value!r} at offset {offset}")
+                behind.append(f"{quote_value(value)} at offset {offset}")
         if behind and not application.processed and (why := missing_feature(self._history)):
             self.tally.doubt(f"the consumer {name} processed nothing, and {why}")
         elif behind and catching_up:
@@ -135,3 +145,9 @@ class Consumers:
         waited_us = min(ended["t_us"] - began["t_us"], limit_us)
         wait_us = max(self._step_us, waited_us // 2)
         return ended.get("error") == EXITED or skip.to_us + wait_us <= ended["t_us"]
+
+
+def _has_misprinted(application: Application, topic: str, partitions: Iterable[PartitionLedger]) -> bool:
+    printed = {value for name, value in application.processed if name == topic}
+    stored = {value for partition in partitions for value in partition.values_read()}
+    return is_misprinted(printed, stored, stored - printed)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.clients.values import quote_value
 from kcontroller_chaos.history.operations import (
     FAIL,
     INFO,
@@ -31,7 +32,7 @@ def describe_record(record: Record | None) -> str:
         return "has no record there"
     if record.leader_epoch == MARKER_EPOCH:
         return "has a transaction marker or an aborted record there"
-    return f"has {record.value!r} of leader epoch {record.leader_epoch}"
+    return f"has {quote_value(record.value)} of leader epoch {record.leader_epoch}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

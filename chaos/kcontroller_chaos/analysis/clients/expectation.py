@@ -13,6 +13,7 @@ from functools import partial
 from kcontroller_chaos.analysis.clients.logs import Log
 from kcontroller_chaos.analysis.clients.matching import Mention
 from kcontroller_chaos.analysis.clients.topic import Topic
+from kcontroller_chaos.analysis.clients.values import as_data
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 
@@ -112,7 +113,7 @@ def as_bytes(value: object) -> bytes:
     Identities are compared as text, so that the number 17 in a JSON field equals the key `17`.
     """
     text = value if isinstance(value, str) else json.dumps(value, sort_keys=True)
-    return text.encode(errors="surrogatepass")
+    return as_data(text)
 
 
 def identify(identity: str, record: ConsumedRecord) -> bytes | None:

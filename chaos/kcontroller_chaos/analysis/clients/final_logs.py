@@ -21,6 +21,7 @@ from kcontroller_chaos.analysis.clients.ledger import Ledger
 from kcontroller_chaos.analysis.clients.replicas import Replicas
 from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED, Leadership, Term
+from kcontroller_chaos.analysis.clients.values import quote_value
 from kcontroller_chaos.history.operations import FAIL, OK, PROBE
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -106,8 +107,7 @@ class FinalLogs:
         self._check_reads(tp, partition, leaders, log)
         self._check_resets(tp, partition, leaders)
         self.replicas.check(tp, partition)
-        if tp.topic in ledger.misreported:
-            why = f"{tp.topic!r} has unknown values, but none that a `command` printed; print the record's exact value"
+        if why := ledger.misreported.get(tp.topic):
             for tally in (self.survival, self.duplicates, self.origin):
                 tally.doubt(why)
             return
@@ -209,7 +209,8 @@ class FinalLogs:
             self._date_loss("offsets_rewritten", tp, leaders, partition.sighting(read), found)
             if cause == UNEXPLAINED:
                 other = "another read" if log is None else "the final log"
-                seen = f"broker {read.node} returned {value!r} at offset {offset}, but {other} {describe_record(found)}"
+                returned = f"broker {read.node} returned {quote_value(value)} at offset {offset}"
+                seen = f"{returned}, but {other} {describe_record(found)}"
                 self.values.violate(tp, offset, seen, value=value, found=found and found.value, **_where(read))
 
     def _date_loss(
@@ -262,7 +263,7 @@ class FinalLogs:
                 times = "once" if produced.max_copies == 1 else f"{produced.max_copies} times"
                 source = "from an idempotent producer" if produced.idempotent else f"was sent {times}, but"
                 offsets = f"{', '.join(str(record.offset) for record in records[:-1])} and {last.offset}"
-                seen = f"{value!r} {source} is at the offsets {offsets}"
+                seen = f"{quote_value(value)} {source} is at the offsets {offsets}"
                 self.duplicates.violate(
                     tp, last.offset, seen, value=value, first_offset=first.offset, t_us=produced.t_us
                 )
@@ -305,7 +306,7 @@ class FinalLogs:
             produced = None if value is None else partition.produced.get(value)
             if value not in partition.stray_values and (produced is None or produced.outcome == FAIL):
                 why = "was never produced to this partition" if produced is None else "was reported as not written"
-                seen = f"offset {offset} has {value!r}, which {why}"
+                seen = f"offset {offset} has {quote_value(value)}, which {why}"
                 self.origin.violate(tp, offset, seen, value=value, **_where(read))
         for why in sorted(skipped):
             self.origin.skip(tp, why)
@@ -364,7 +365,7 @@ def _describe_ack(node: int | None, value: str, offset: int, acks: int) -> str:
     broker = "a broker" if node is None else f"broker {node}"
     place = f" at offset {offset}" if offset >= 0 else ""
     setting = "all" if acks == ACKS_ALL else acks
-    return f"{broker} acknowledged {value!r}{place} with acks={setting}"
+    return f"{broker} acknowledged {quote_value(value)}{place} with acks={setting}"
 
 
 def _forbidden(leaders: Leadership, seen: Sighting) -> str:

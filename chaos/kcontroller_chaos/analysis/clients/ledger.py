@@ -21,6 +21,7 @@ from kcontroller_chaos.analysis.clients.entries import (
     Record,
 )
 from kcontroller_chaos.analysis.clients.tally import Tally
+from kcontroller_chaos.analysis.clients.values import describe_misprint, is_misprinted
 from kcontroller_chaos.history.operations import (
     CATCH_UP,
     CLIENT_PRODUCE,
@@ -57,14 +58,18 @@ class Ledger:
         gaps_by: Callable[[str], str | None],
         *,
         is_kafka: bool = False,
+        has_exact_values: bool = True,
     ) -> None:
+        self.has_exact_values = has_exact_values
         self.applications = applications
         self._gaps_by = gaps_by
         self._is_kafka = is_kafka
         self._ahead: dict[tuple[TopicPartition, str, int], Operation] = {}
         """Each consumer's last response, if Kafka returned records beyond its high watermark in it."""
-        self.misreported: set[str] = set()
-        """The topics that have unknown values, but none of those that commands had acknowledged."""
+        self.misreported: dict[str, str] = {}
+        """Why a topic's records cannot be compared with the values that a command printed for them."""
+        self._acknowledged = defaultdict[str, dict[str, set[str | None]]](dict)
+        """The values that commands printed as acknowledged, by topic and workload."""
         self._command_records = defaultdict[str, dict[str, tuple[Produced, int | None]]](dict)
         """The records of commands by topic and value, each with the partition in its acknowledgement."""
         self._invoked_us: dict[int, int] = {}
@@ -118,6 +123,7 @@ class Ledger:
             produced.add_send(step, invoked_us)
             if step["type"] == OK:
                 records[value] = produced, step.get("partition")
+                self._acknowledged[step["topic"]].setdefault(step["workload"], set()).add(value)
         if not step.get("implied"):
             self.availability.add(step, invoked_us, by_command=True)
 
@@ -127,7 +133,6 @@ class Ledger:
         values = {number: partition.values_read() - {None} for number, partition in partitions.items()}
         committed = {number: partition.committed_values() for number, partition in partitions.items()}
         records = self._command_records[topic]
-        acknowledged = {value for value, (produced, _) in records.items() if produced.outcome == OK}
 
         for value, (reported, reported_home) in records.items():
             produced, home = _with_built_in(value, reported, reported_home, partitions)
@@ -145,12 +150,20 @@ class Ledger:
                 if number != home:
                     partitions[number].stray_values.add(value)
 
-        has_unknown = any(
-            values[number] - partition.produced.keys() - partition.stray_values
-            for number, partition in partitions.items()
-        )
-        if has_unknown and acknowledged and all(acknowledged.isdisjoint(read) for read in values.values()):
-            self.misreported.add(topic)
+        stored: set[str | None] = set()
+        unclaimed: set[str | None] = set()
+        for number, partition in partitions.items():
+            stored |= values[number]
+            unclaimed |= values[number] - partition.produced.keys() - partition.stray_values
+        self._note_misprint(topic, stored, unclaimed)
+
+    def _note_misprint(self, topic: str, stored: set[str | None], unclaimed: set[str | None]) -> None:
+        acknowledged = self._acknowledged[topic]
+        if not self.has_exact_values and any(printed & stored for printed in acknowledged.values()):
+            return
+        for workload, printed in acknowledged.items():
+            if is_misprinted(printed, stored, unclaimed):
+                self.misreported.setdefault(topic, describe_misprint(f"the producer {workload}", topic))
 
     def _produce(self, partition: PartitionLedger, step: Operation) -> None:
         produced = partition.produced.setdefault(

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.logs import Log
+from kcontroller_chaos.analysis.clients.values import as_data, as_text
 from kcontroller_chaos.history.operations import Operation
 from pytest_kcontroller.cluster.records import ConsumedRecord
 
@@ -60,8 +61,8 @@ def _record(topic: str, partition: int, row: Sequence[Any]) -> ConsumedRecord:
 
 
 def _text(data: bytes | None) -> str | None:
-    return None if data is None else data.decode(errors="surrogateescape")
+    return None if data is None else as_text(data)
 
 
 def _data(text: str | None) -> bytes | None:
-    return None if text is None else text.encode(errors="surrogateescape")
+    return None if text is None else as_data(text)

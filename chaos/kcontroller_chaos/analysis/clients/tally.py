@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.values import with_base64
 from kcontroller_chaos.checking import Outcome, Verdict
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.wording import abridge
@@ -37,7 +38,7 @@ class Tally:
         if self.first is None:
             place = {"topic": tp.topic, "partition": tp.partition, "offset": offset}
             where = f"{tp}, offset {offset}" if offset >= 0 else str(tp)
-            self.first = f"{tp}: {seen}", where, place | witness
+            self.first = f"{tp}: {seen}", where, place | with_base64(witness)
 
     def verdict(self, idle: str) -> Verdict:
         """Returns the verdict of the tallied checks.

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.values import BASE64, as_data, as_text
 from kcontroller_chaos.history.operations import CONSUME, FAIL, INFO, OK
 from pytest_kcontroller.cluster.records import ACKS_ALL
 from pytest_kcontroller.model.text import int_or_none
@@ -15,13 +17,14 @@ def record_fields(
 ) -> dict[str, Any]:
     """Returns the fields to record. Raises the result of `invalid(field, expected)`."""
     topic = printed.get("topic")
-    value = printed.get("value")
     if not isinstance(topic, str) or not topic:
         raise invalid("topic", "the name of the record's topic")
     if printed["f"] == CONSUME and topic not in consumes:
         raise invalid("topic", "one of the topics in the workload's key `consumes`")
-    if not isinstance(value, str | None) or ("value" not in printed and printed["f"] != CONSUME):
-        raise invalid("value", "the record's value as a string, or null for a tombstone")
+    value = _value(printed, invalid)
+    is_missing = "value" not in printed and BASE64 not in printed and printed["f"] != CONSUME
+    if not isinstance(value, str | None) or is_missing:
+        raise invalid("value", f"the record's value as a string, or null for a tombstone; print bytes as `{BASE64}`")
     fields: dict[str, Any] = {"topic": topic, "value": value}
     if printed["f"] == CONSUME:
         return fields
@@ -51,9 +54,21 @@ def expect_fields(
         raise invalid("type", "ok")
     if printed.get("topic") not in topics:
         raise invalid("topic", "a topic whose entry in the workload's `expect` has neither `source` nor `messages`")
-    if type(printed.get("value")) not in (str, int):
-        raise invalid("value", "the message's identity, as a string or an integer")
-    return {"topic": printed["topic"], "value": str(printed["value"])}
+    value = _value(printed, invalid)
+    if type(value) not in (str, int):
+        raise invalid("value", f"the message's identity, as a string or an integer; print bytes as `{BASE64}`")
+    return {"topic": printed["topic"], "value": str(value)}
+
+
+def _value(printed: Mapping[str, Any], invalid: Callable[[str, str], ValueError]) -> object:
+    """Returns the step's value. Equal bytes give the same text, in whichever field they were printed."""
+    if printed.get(BASE64) is None:
+        value = printed.get("value")
+        return as_text(as_data(value)) if isinstance(value, str) else value
+    try:
+        return as_text(base64.b64decode(printed[BASE64], validate=True))
+    except (TypeError, ValueError):
+        raise invalid(BASE64, "the record's bytes in standard base64, with padding and no line breaks") from None
 
 
 def _integer(value: object) -> int | None:

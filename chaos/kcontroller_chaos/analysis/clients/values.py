@@ -1,0 +1,70 @@
+"""A record's value as the operations store it: its bytes as UTF-8, with Python's `surrogateescape` for invalid ones."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Iterable, Set
+from typing import Any
+
+BASE64 = "value_base64"
+"""The field in which a client prints any bytes."""
+EXACT_SCHEMA = 21
+"""Earlier runs replaced the invalid bytes of the records that they read."""
+_ESCAPED = re.compile("[\udc80-\udcff]")
+
+
+def as_text(data: bytes) -> str:
+    """Distinct bytes give distinct texts."""
+    return data.decode(errors="surrogateescape")
+
+
+def as_data(text: str) -> bytes:
+    """Reverses `as_text`. JSON can also have half of a UTF-16 pair, which stands for no bytes."""
+    try:
+        return text.encode(errors="surrogateescape")
+    except UnicodeEncodeError:
+        return text.encode(errors="surrogatepass")
+
+
+def quote_value(value: str | None) -> str:
+    """Formats a value for a message, as bytes unless it is text."""
+    return repr(as_data(value) if value is not None and _ESCAPED.search(value) else value)
+
+
+def with_base64(fields: dict[str, Any]) -> dict[str, Any]:
+    """Replaces each value that is no text with `NAME_base64`, so that any reader of JSON can use it."""
+    result = {}
+    for name, value in fields.items():
+        if isinstance(value, str) and _ESCAPED.search(value):
+            result[f"{name}_base64"] = base64.b64encode(as_data(value)).decode()
+        else:
+            result[name] = value
+    return result
+
+
+def is_misprinted(printed: Set[str | None], stored: Set[str | None], unclaimed: Iterable[str | None]) -> bool:
+    """Whether a client's values that are not `stored` may be its texts for the `unclaimed` ones among those.
+
+    That is ruled out for values that are no harder to decode than one that it has printed exactly.
+    """
+    if printed <= stored:
+        return False
+    proven = max((_difficulty(value) for value in printed & stored if value is not None), default=-1)
+    return any(_difficulty(value) > proven for value in unclaimed if value is not None)
+
+
+def is_plain(value: str) -> bool:
+    """Whether every way of decoding gives the same text."""
+    return value.isascii() and value.isprintable()
+
+
+def _difficulty(value: str) -> int:
+    """Ranks plain text, ASCII with control characters, other UTF-8, and bytes that are no UTF-8."""
+    if value.isascii():
+        return 0 if value.isprintable() else 1
+    return 3 if _ESCAPED.search(value) else 2
+
+
+def describe_misprint(who: str, topic: str) -> str:
+    return f"{who} printed other values than {topic!r} has; print the record's exact value, or its bytes as `{BASE64}`"
