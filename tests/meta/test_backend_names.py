@@ -54,6 +54,7 @@ OTHER_MEANINGS = {
             "history/operations",
             "invariants/_duties/clients",
             "invariants/_duties/facts",
+            "analysis/clients/activity",
             "analysis/clients/availability",
             "analysis/clients/exited_consumers",
             "analysis/clients/ledger",

@@ -100,7 +100,9 @@ class Applications:
         async with Nursery() as tasks:
             waits = []
             for workload, (command, copies) in self._applications.items():
-                for number in () if command.catches_up else range(len(copies)):
+                if command.catches_up:
+                    continue
+                for number in range(len(copies)):
                     event = WorkloadAwaited(workload=workload, copy=number, healed_us=healed_us, since_us=since_us)
                     waits.append(tasks.start(self._wait_for_producer(event), name=f"wait for {workload}/{number}"))
             for wait in waits:

@@ -14,6 +14,7 @@ from kcontroller_chaos import invariants
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.catalogue.missing import CONDITIONS
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import named
@@ -332,13 +333,8 @@ def test_failing_invariant_is_unknown_and_others_still_run(write: Write, answer:
     }
     assert found["dry"]["verdict"] == "unknown"
     assert seen in found["dry"]["seen"]
-    assert (
-        len(found)
-        == sum(
-            not (one.needs_records or one.timed or one.needs_audit or one.needs_controllers) for one in known.invariants
-        )
-        > 10
-    )
+    unconditional = [one for one in known.invariants if not any(getattr(one, name) for name in CONDITIONS)]
+    assert len(found) == len(unconditional) > 10
 
 
 def test_hanging_invariant_is_unknown_and_others_still_run(write: Write, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -350,13 +346,8 @@ def test_hanging_invariant_is_unknown_and_others_still_run(write: Write, monkeyp
     assert found["dry"]["verdict"] == "unknown"
     assert found["dry"]["timed_out"]
     assert f"Dry.check: the call did not return within {scaled(0.1):g} s; it was stuck at " in found["dry"]["seen"]
-    assert (
-        len(found)
-        == sum(
-            not (one.needs_records or one.timed or one.needs_audit or one.needs_controllers) for one in known.invariants
-        )
-        > 10
-    )
+    unconditional = [one for one in known.invariants if not any(getattr(one, name) for name in CONDITIONS)]
+    assert len(found) == len(unconditional) > 10
 
 
 def test_invariant_cannot_mutate_the_shared_history(write: Write) -> None:

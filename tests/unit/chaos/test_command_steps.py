@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.activity import Activity
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign
 from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.history.operations import OperationLog
@@ -27,7 +28,7 @@ def record(*lines: dict[str, Any] | bytes, consumes: list[str] | None = None) ->
     log = OperationLog(None)
     parser = StepParser(lambda: (0, 1), lambda ns: ns // 1000, 50, consumes)
     recorder = OperationRecorder(log, RealClock(RunStart.now()))
-    pairing = Pairing(recorder, "command-0", copy=1, copies=2, started_us=50, final=False)
+    pairing = Pairing(recorder, "command-0", copy=1, copies=2, started_us=50, final=False, activity=Activity())
     for number, line in enumerate(lines, 1):
         text = line if isinstance(line, bytes) else json.dumps(line).encode()
         if step := parser.parse(Line(number=number, text=text, earliest_us=number * 100, latest_us=number * 100 + 10)):
@@ -176,3 +177,39 @@ def test_a_value_or_tombstone_may_be_sent_while_it_is_in_flight_and_after_ok(val
 def test_invalid_record_steps(lines: list[dict[str, Any]], message: str) -> None:
     with pytest.raises(InvalidStepError, match=message):
         record(*lines, consumes=["other"])
+
+
+@pytest.mark.parametrize("f", ["produce", "consume"])
+@pytest.mark.parametrize(
+    ("fields", "value"),
+    [
+        ({"value_base64": "AP8="}, "\x00\udcff"),
+        ({"value_base64": "AP8=", "value": {"id": 1}}, "\x00\udcff"),
+        ({"value_base64": "w6k="}, "é"),
+        ({"value": "\udcc3\udca9"}, "é"),
+        ({"value_base64": ""}, ""),
+        ({"value_base64": None}, None),
+        ({"value_base64": None, "value": "a"}, "a"),
+    ],
+)
+def test_equal_bytes_are_recorded_as_one_value(f, fields, value) -> None:
+    steps = record({"type": "ok", "f": f, "topic": "t", **fields}, consumes=["t"])
+    assert [step["value"] for step in steps] == [value, value]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        {"value_base64": "AP8"},
+        {"value_base64": "b'AP8='"},
+        {"value_base64": "é"},
+        {"value_base64": 17},
+        {"value": {"id": 1}},
+        b'{"type": "ok", "f": "produce", "topic": "t", "value": "\xff"}',
+    ],
+)
+def test_the_error_for_bytes_in_another_form_names_the_field(line) -> None:
+    if isinstance(line, dict):
+        line = {"type": "ok", "f": "produce", "topic": "t", **line}
+    with pytest.raises(InvalidStepError, match="`value_base64`"):
+        record(line, consumes=[])

@@ -171,7 +171,7 @@ class Arrivals:
             assert topic.identity is not None
             identities = map(topic.identity, records_of(topic.logs))
             stored |= {as_text(identity) for identity in identities if isinstance(identity, bytes)}
-        unexpected = [identity for identity in stored - printed if not is_plain(identity)]
+        unexpected = [identity for identity in sorted(stored - printed) if not is_plain(identity)]
         return is_misprinted(printed, stored, unexpected)
 
     def _drop_misprinting_consumers(self, topic: Topic) -> Iterator[Finding]:

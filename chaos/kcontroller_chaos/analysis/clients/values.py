@@ -50,8 +50,8 @@ def is_misprinted(printed: Set[str | None], stored: Set[str | None], unclaimed: 
     """
     if printed <= stored:
         return False
-    proven = max((_difficulty(value) for value in printed & stored if value is not None), default=-1)
-    return any(_difficulty(value) > proven for value in unclaimed if value is not None)
+    proven = max({_difficulty(value) for value in printed & stored}, default=-1)
+    return any(_difficulty(value) > proven for value in unclaimed)
 
 
 def is_plain(value: str) -> bool:
@@ -59,8 +59,10 @@ def is_plain(value: str) -> bool:
     return value.isascii() and value.isprintable()
 
 
-def _difficulty(value: str) -> int:
-    """Ranks plain text, ASCII with control characters, other UTF-8, and bytes that are no UTF-8."""
+def _difficulty(value: str | None) -> int:
+    """Ranks a tombstone, plain text, ASCII with control characters, other UTF-8, and bytes that are no UTF-8."""
+    if value is None:
+        return -1
     if value.isascii():
         return 0 if value.isprintable() else 1
     return 3 if _ESCAPED.search(value) else 2

@@ -91,9 +91,13 @@ def pids_in(directory: Path) -> list[int]:
 
 
 def check_restart(backend: str, directory: Path) -> None:
-    """The second script fails once a broker has restarted. The third is the first again, with a secret."""
+    """The second script fails once a broker has restarted. The third is the first again, with a secret.
+
+    The fourth fails only from its third attempt on.
+    """
     text = BROKERS + entry(CORRECT) + entry(CORRECT + " {dir}", 'within_s = 6\nid = "stale"')
     text += entry(CORRECT, 'env = { API_TOKEN = "made-up-token" }')
+    text += entry("sh -c 'echo >> {dir}/tries; test $(wc -l < {dir}/tries) -lt 3'", 'within_s = 1\nid = "late"')
 
     result = run(text, directory, backend)
 
@@ -103,7 +107,9 @@ def check_restart(backend: str, directory: Path) -> None:
         "healthy-after-healing": "held",
         "healthy-after-healing(2)": "held",
         "healthy-after-healing(stale)": "violated",
+        "healthy-after-healing(late)": "violated",
     }
+    assert health["healthy-after-healing(late)"]["where"].startswith("at the end, although it had passed")
     seen = health["healthy-after-healing(stale)"]["seen"]
     assert seen.endswith("it exited with status 1, and printed: broker 1 has restarted")
     assert evaluate_run(result.path) == result.details
@@ -160,7 +166,7 @@ def test_without_faults_the_second_check_waits_for_the_campaigns_duration(tmp_pa
 
     result = run(text + entry("true"), tmp_path)
 
-    first, second = read_history(result.path / "history").of("health.checked")
+    first, second, _ = read_history(result.path / "history").of("health.checked")
     assert result.verdict == "held"
     assert second["since_us"] - first["t_us"] >= 1_000_000
 

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.activity import Activity
 from kcontroller_chaos.analysis.clients.read_anomalies import STALE, read_anomalies
 from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.evaluation.service_figures import write_notes
@@ -23,7 +24,7 @@ def record(*lines, final=False):
     log = OperationLog(None)
     parser = StepParser(lambda: (0, 1), lambda reading: reading, 0)
     recorder = OperationRecorder(log, RealClock(RunStart.now()))
-    pairing = Pairing(recorder, "command-0", copy=0, copies=1, started_us=0, final=final)
+    pairing = Pairing(recorder, "command-0", copy=0, copies=1, started_us=0, final=final, activity=Activity())
     for number, fields in enumerate(lines, 1):
         line = Line(number=number, text=json.dumps(fields).encode(), earliest_us=100, latest_us=900)
         pairing.add(parser.parse(line))

@@ -130,7 +130,7 @@ FORMS = {
 
 @table("operations,topics", FORMS)
 def test_values_that_may_be_printed_in_another_form(operations, topics):
-    assert ledger(*operations).misreported == topics
+    assert ledger(*operations).misreported.keys() == topics
 
 
 def letters(log):

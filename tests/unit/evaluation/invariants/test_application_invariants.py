@@ -1,0 +1,164 @@
+"""`applications-stay-up` and `producers-recover`, on each side of their rules."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from kcontroller_chaos.effects import Exit
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.invariants import named
+from tests.tools.histories.cluster_zxids import LED, TREE
+from tests.tools.histories.events import HELD, IDLE, UNKNOWN, VIOLATED, S, at, exits, fault
+
+STAY_UP = named("applications-stay-up")
+RECOVER = named("producers-recover")
+FAULT = fault(2, 4)
+CRASH = at(3, "workload.crashed", workload="own", copy=0, status=1, output=["Traceback", "Boom"], log="logs/own.log")
+REFUSAL = at(1, "node.refused-request", why="built-in nodes do not support groups", needs_kafka=True, of_group=True)
+
+
+def waited(copy=0):
+    return at(39, "workload.awaited", workload="own", copy=copy, healed_us=4 * S, since_us=9 * S)
+
+
+def exited(t_s):
+    return at(t_s, "workload.exited", workload="own", copy=0)
+
+
+def send(t_s, outcome="ok", *, invoked_s=None, f="client-produce", **fields):
+    """Without `invoked_s`, the client printed no invoke."""
+    step = {"id": t_s * 100, "workload": "own", "process": 0, "f": f, "topic": "t", "value": str(t_s), **fields}
+    step["implied"] = invoked_s is None
+    return [step | {"type": "invoke", "t_us": (invoked_s or 0) * S}, step | {"type": outcome, "t_us": t_s * S}]
+
+
+def run(events, *sends, leader=1, **arguments):
+    started = at(0, "workload.started", workload="own", name="command", arguments=arguments)
+    tree = TREE | {"t_us": 40 * S, "partitions": [LED | {"leader": leader}]}
+    in_order = sorted([started, *events, tree, at(41, "run.ended")], key=lambda event: event["t_us"])
+    numbered = [event | {"seq": seq} for seq, event in enumerate(in_order)]
+    return build_history(numbered, operations=[step for steps in sends for step in steps])
+
+
+def test_a_crash_shows_the_fault_the_status_and_the_output():
+    verdict = STAY_UP.check(run([*FAULT, CRASH], send(1)))
+
+    assert verdict.verdict == VIOLATED
+    assert "exited with status 1 at 3.000 s, during fault f" in verdict.seen
+    assert verdict.seen.endswith("Traceback | Boom")
+    assert "until COMMAND" in STAY_UP.expected
+
+
+@pytest.mark.parametrize(
+    ("history", "verdict"),
+    [
+        (run(FAULT, send(1)), HELD),
+        (run([], send(1)), IDLE),
+        (run([exited(1), *FAULT], send(1)), IDLE),
+        (replace(run(FAULT, send(1)), schema=20), IDLE),
+        (run([*FAULT, CRASH], ready="log:up"), VIOLATED),
+        (run([*FAULT, CRASH, REFUSAL], send(1)), VIOLATED),
+        (run([*FAULT, CRASH, REFUSAL], ready="log:up"), UNKNOWN),
+        (run([CRASH], send(1)), UNKNOWN),
+    ],
+    ids=[
+        "survives",
+        "no fault",
+        "exits before the fault",
+        "earlier run",
+        "ready",
+        "works despite a refusal",
+        "needs Kafka",
+        "the fault was skipped",
+    ],
+)
+def test_a_client_stays_up(history, verdict):
+    assert STAY_UP.check(history).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    ("sends", "verdict"),
+    [
+        ([send(10)], HELD),
+        ([send(10, "fail"), send(38, invoked_s=37)], HELD),
+        ([send(10, f="client-expect")], HELD),
+        ([send(1), send(10, "fail")], VIOLATED),
+        ([send(1), send(10, "info", invoked_s=5)], VIOLATED),
+        ([send(1, "fail"), send(10, "fail"), send(11, f="client-expect")], VIOLATED),
+        ([send(10, "fail"), send(40)], VIOLATED),
+        ([send(1), send(8)], UNKNOWN),
+        ([send(1), send(10, invoked_s=3)], UNKNOWN),
+        ([send(1), send(10, "fail", invoked_s=3)], UNKNOWN),
+        ([send(1), send(10, "info", error="WORKLOAD_STOPPED")], UNKNOWN),
+        ([send(1, f="connect")], IDLE),
+    ],
+    ids=[
+        "acknowledged",
+        "long back-off",
+        "only declares messages",
+        "fails",
+        "times out",
+        "declares messages and fails",
+        "acknowledged only at the stop",
+        "silent",
+        "an old send succeeds",
+        "an old send fails",
+        "stopped",
+        "no producer",
+    ],
+)
+def test_a_running_producer_needs_one_more_acknowledgement(sends, verdict):
+    assert RECOVER.check(run([*FAULT, waited()], *sends)).verdict == verdict
+
+
+def test_a_silent_producer_is_told_how_to_pass():
+    assert "an idle service passes if" in RECOVER.check(run([*FAULT, waited()], send(1))).seen
+
+
+def test_one_copy_does_not_stand_for_another():
+    sends = [send(10), send(11, "fail", process=1, error="FATAL")]
+
+    verdict = RECOVER.check(run([*FAULT, waited(0), waited(1)], *sends, processes=2))
+
+    assert verdict.verdict == VIOLATED
+    assert verdict.witness["copy"] == 1
+    assert verdict.seen.endswith("the last error: FATAL")
+
+
+def test_a_partition_without_a_leader_is_not_the_producers_fault():
+    assert RECOVER.check(run([*FAULT, waited()], send(10, "fail"), leader=-1)).verdict == UNKNOWN
+
+
+@pytest.mark.parametrize(
+    ("events", "last_s", "arguments", "verdict"),
+    [
+        ([*FAULT, exited(6)], 5, {}, HELD),
+        ([*FAULT, exited(6)], 1, {}, UNKNOWN),
+        ([*FAULT, exited(6)], 1, {"expect": [{"topic": "t"}]}, IDLE),
+        ([*FAULT, exited(1.5)], 1, {}, IDLE),
+        ([*FAULT, *fault(7, 8, name="g"), exited(6)], 5, {}, HELD),
+        ([*FAULT, *fault(7, 8, name="g"), exited(9)], 5, {}, UNKNOWN),
+        ([*fault(2, 8, Exit()), exits(5), exited(6)], 4, {}, UNKNOWN),
+    ],
+    ids=[
+        "finishes",
+        "gives up",
+        "has expect",
+        "before the fault",
+        "before the second fault",
+        "gives up at the second fault",
+        "acknowledged by a broker that shuts down",
+    ],
+)
+def test_a_producer_that_exits_needs_an_acknowledgement_since_each_fault(events, last_s, arguments, verdict):
+    assert RECOVER.check(run(events, send(last_s), **arguments)).verdict == verdict
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [{"consumes": ["in"]}, {"expect": [{"topic": "t", "source": "in"}]}, {"expect": [{"topic": "t", "messages": [1]}]}],
+)
+def test_a_client_with_input_is_exempt(arguments):
+    assert RECOVER.check(run([*FAULT, exited(6)], send(1), **arguments)).verdict == IDLE
