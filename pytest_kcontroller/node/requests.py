@@ -1,23 +1,16 @@
-"""Injects faults into incoming requests: holds or rejects a request before it is handled, or drops its response."""
+"""Injects faults into incoming requests: holds a request before it is handled, or drops its response."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
+from pytest_kcontroller.node.produce_faults import with_produce_faults
 from pytest_kcontroller.runtime.holds import REPLY, REQUEST, REQUESTS, Holds
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
-from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Response
-from pytest_kcontroller.wire.messages import (
-    APIS,
-    ApiKey,
-    PartitionProduceResponse,
-    ProduceRequest,
-    ProduceResponse,
-    TopicProduceResponse,
-)
+from pytest_kcontroller.wire.messages import APIS, ApiKey
 from pytest_kcontroller.wire.server import Handler
 
 
@@ -29,7 +22,7 @@ def with_faults(handlers: Mapping[int, Handler], holds: Holds) -> Mapping[int, H
         if api in REQUESTS:
             wrapped[key] = _with_faults(handler, api, holds)
         elif key == ApiKey.PRODUCE:
-            wrapped[key] = _with_produce_faults(handler, holds)
+            wrapped[key] = with_produce_faults(handler, holds)
     return wrapped
 
 
@@ -52,35 +45,3 @@ def _with_faults(handler: Handler, api: str, holds: Holds) -> Handler:
         return response
 
     return handle
-
-
-def _with_produce_faults(handler: Handler, holds: Holds) -> Handler:
-    async def handle(request: ProduceRequest) -> Response | None:
-        if error := holds.produce_error(_partitions(request)):
-            return _rejection(request, ErrorCode[error])
-        response = await handler(request)
-        if response is not None and holds.loses_produce_response(_partitions(request)):
-            raise ConnectionClosedError("the response to Produce was dropped")
-        return response
-
-    return handle
-
-
-def _partitions(request: ProduceRequest) -> Iterator[str]:
-    for topic in request.topic_data:
-        for entry in topic.partition_data:
-            yield f"{topic.name}-{entry.index}"
-
-
-def _rejection(request: ProduceRequest, code: ErrorCode) -> ProduceResponse:
-    """With acks=0 there is no response, so an error closes the connection, as in Kafka."""
-    if request.acks == 0:
-        raise ConnectionClosedError("a Produce request with acks=0 was rejected")
-    topics = []
-    for topic in request.topic_data:
-        results = [
-            PartitionProduceResponse(index=entry.index, error_code=code, base_offset=-1)
-            for entry in topic.partition_data
-        ]
-        topics.append(TopicProduceResponse(name=topic.name, partition_responses=results))
-    return ProduceResponse(responses=topics)

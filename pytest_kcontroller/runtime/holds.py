@@ -8,7 +8,7 @@ are recorded, as evidence that the fault took effect.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterator, Sequence
 
 from pytest_kcontroller.model.history import AnswerLost, HoldReached, HoldReleased, ProduceDisturbed, Record
 
@@ -45,10 +45,10 @@ REQUESTS = ("LeaderAndIsr", "UpdateMetadata", "StopReplica", "AlterPartition", "
 """The APIs that REQUEST and REPLY accept: those between the controller and brokers."""
 
 PRODUCE = "Produce"
-"""REPLY also accepts this API, followed by the id of a fault: `node.reply:Produce:fault-0`."""
+"""REPLY also accepts this API. See `produce_point`."""
 
 PRODUCE_ERROR = "node.produce-error"
-"""A Produce request is rejected. Takes an error and the id of a fault: `node.produce-error:CORRUPT_MESSAGE:fault-0`."""
+"""A Produce request gets an error. Takes its name as a suffix: `node.produce-error:CORRUPT_MESSAGE`. See `produce_point`."""
 
 _PRODUCE_REPLIES = f"{REPLY}:{PRODUCE}:"
 _PRODUCE_ERRORS = f"{PRODUCE_ERROR}:"
@@ -58,6 +58,11 @@ _WITH_SUFFIX = (SENDER, REQUEST, REPLY)
 def sender(broker: int) -> str:
     """Returns the hold point of the controller's request queue for `broker`."""
     return f"{SENDER}:{broker}"
+
+
+def produce_point(point: str, partition: str | None, fault: str) -> str:
+    """Returns one fault's own point on Produce: `node.reply:Produce:fault-0`, or `node.reply:Produce:orders-0:fault-0`."""
+    return f"{point}:{fault}" if partition is None else f"{point}:{partition}:{fault}"
 
 
 class UnknownHoldPointError(ValueError):
@@ -98,28 +103,32 @@ class Holds:
         self._record(AnswerLost(point=point))
         return True
 
-    def produce_error(self, partitions: Iterable[str]) -> str | None:
-        """Returns the name of the error with which to reject the current Produce request, and counts it if there is one."""
-        if (point := self._oldest(_PRODUCE_ERRORS)) is None:
-            return None
-        error = point.split(":")[1]
-        self._count(point)
-        self._record(ProduceDisturbed(point=point, partitions=list(partitions), error=error))
-        return error
+    def produce_errors(self, partitions: Sequence[str]) -> dict[str, str]:
+        """Returns the error's name for each partition of the current Produce request that is hit, and counts the hits."""
+        errors: dict[str, str] = {}
+        for point, matching in self._matching(_PRODUCE_ERRORS, partitions):
+            error = point.split(":")[1]
+            if hit := [partition for partition in matching if partition not in errors]:
+                self._count(point)
+                self._record(ProduceDisturbed(point=point, partitions=hit, error=error))
+                errors |= dict.fromkeys(hit, error)
+        return errors
 
-    def loses_produce_response(self, partitions: Iterable[str]) -> bool:
-        """Like `loses`, for the response to a Produce request."""
-        if (point := self._oldest(_PRODUCE_REPLIES)) is None:
-            return False
-        self._count(point)
-        self._record(ProduceDisturbed(point=point, partitions=list(partitions), error=None))
-        return True
+    def loses_produce_response(self, partitions: Sequence[str]) -> bool:
+        """Like `loses`, for the response to a Produce request. All its partitions lose their result."""
+        for point, _ in self._matching(_PRODUCE_REPLIES, partitions):
+            self._count(point)
+            self._record(ProduceDisturbed(point=point, partitions=list(partitions), error=None))
+            return True
+        return False
 
-    def _oldest(self, prefix: str) -> str | None:
-        for point, remaining in self._drops.items():
-            if remaining and point.startswith(prefix):
-                return point
-        return None
+    def _matching(self, prefix: str, partitions: Sequence[str]) -> Iterator[tuple[str, list[str]]]:
+        """Yields the armed points that apply to any of the partitions, oldest first, each with those partitions."""
+        for point, remaining in list(self._drops.items()):
+            named = point.split(":")[2:-1]
+            matching = [partition for partition in partitions if not named or partition in named]
+            if remaining and matching and point.startswith(prefix):
+                yield point, matching
 
     def _count(self, point: str) -> None:
         self._drops[point] -= 1

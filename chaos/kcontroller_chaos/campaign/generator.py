@@ -28,7 +28,10 @@ from kcontroller_chaos.campaign.roles import with_fitting_target
 from kcontroller_chaos.campaign.specs import GeneratorSpec
 from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS, default_target
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._counted import is_on_produce
 from kcontroller_chaos.faults._replacing import replaces_builtin
+from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.workloads.probe.workload import Probe
 from kcontroller_chaos.workloads.produce import Produce
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -128,6 +131,18 @@ def _with_records(campaign: Campaign) -> list[TopicPartition]:
     """Returns the partitions of each producer or, without one, of each other client workload."""
     producers = [spec for spec in campaign.client_workloads if isinstance(spec.workload, Produce)]
     return [partition for spec in producers or campaign.client_workloads for partition in spec.partitions]
+
+
+def _written_partitions(campaign: Campaign) -> list[TopicPartition]:
+    """Returns the partitions that a workload is known to write. A `command` declares them only in `expect`."""
+    written: list[TopicPartition] = []
+    for spec in campaign.client_workloads:
+        if isinstance(spec.workload, Produce | Probe):
+            written += spec.partitions
+        elif isinstance(spec.workload, Command):
+            topics = [entry["topic"] for entry in spec.workload.expect]
+            written += [partition for partition in spec.partitions if partition.topic in topics]
+    return written
 
 
 def _with_existing_targets(spec: GeneratorSpec, *, nodes: int, down: int) -> GeneratorSpec:
@@ -315,6 +330,9 @@ def _fault(
     fault = _random_fault(campaign, name, draw)
     if fault.on_zookeeper or needs_controller(fault):
         target = default_target(fault)
+    elif is_on_produce(fault) and target.startswith("leader-of:"):
+        written = _written_partitions(campaign)
+        target = f"leader-of:{draw.choice(written)}" if written else "random"
     return Action(
         id=f"drawn-{number}",
         definition=fault,

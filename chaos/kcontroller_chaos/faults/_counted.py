@@ -15,15 +15,12 @@ from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.model.history import AnswerLost, ProduceDisturbed
+from pytest_kcontroller.runtime.holds import produce_point
 
 PRODUCE_WAIT_S = 30.0
 """How long a fault without a duration waits for Produce requests, before KC_TIMEOUT_SCALE."""
 MAX_COUNT = 1_000_000_000
 """More requests than a run can send."""
-_NO_PRODUCE_HINT = (
-    "the fault hit no Produce request, so run a producer and target its leader, as in `leader-of:orders-0`; "
-    "a restart of the broker ends the fault, and `acks=0` has no response to drop"
-)
 _POLL_US = 20_000
 
 
@@ -43,7 +40,7 @@ class CountedFault(HoldPointFault):
         return (effects.ProduceFailure(),) if self.on_produce else ()
 
     def armed_point(self, on: Injection) -> str:
-        return f"{self.hold_point}:{on.fault}" if self.on_produce else self.hold_point
+        return produce_point(self.hold_point, _named_partition(on), on.fault) if self.on_produce else self.hold_point
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(HOLDS, on.node).lose(on.node, self.armed_point(on), self.count)
@@ -73,19 +70,33 @@ class CountedFault(HoldPointFault):
 
     def explain_no_produce(self, members: Sequence[Injection]) -> str:
         """Says why a fault on Produce has hit no request."""
+        partition = _named_partition(members[0])
         for on in members:
             for event in on.feed.events[on.since :]:
                 if event["kind"] != ProduceDisturbed.kind or not writer_is(event["writer"], on.node):
                     continue
                 other = event["point"].rpartition(":")[2]
-                if other != on.fault:
+                if other != on.fault and partition in (None, *event["partitions"]):
                     advice = "lower its `count`, or start this fault later"
                     return f"the overlapping fault {other} took the Produce requests, so {advice}"
-        return _NO_PRODUCE_HINT
+        missed = ", so run a producer and target its leader, as in `leader-of:orders-0`"
+        if partition is not None:
+            missed = f" for {partition}, so name a partition that is written, or use `node:N` for all of a broker"
+        return (
+            f"the fault hit no Produce request{missed}; the fault does not follow a new leader, "
+            "a restart of the broker ends it, and `acks=0` has no response to drop"
+        )
 
     def _is_hit(self, event: Event, on: Injection) -> bool:
         kind = ProduceDisturbed.kind if self.on_produce else AnswerLost.kind
         return is_point_event(event, kind, self.armed_point(on), on.node)
+
+
+def _named_partition(on: Injection) -> str | None:
+    """Returns the partition of the target `leader-of:TOPIC-N`, without any leading zeros."""
+    name, _, partition = on.target.partition(":")
+    topic, _, number = partition.rpartition("-")
+    return f"{topic}-{int(number)}" if name == "leader-of" else None
 
 
 def is_on_produce(fault: object) -> TypeGuard[CountedFault]:

@@ -55,7 +55,7 @@ ERRORS = tuple(sorted(code.name for code in (*_DOCUMENTED, *_ALSO_HANDLED)))
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProduceErrorFault(CountedFault):
-    """The broker answers the next Produce requests with an error for each partition, and stores nothing."""
+    """The broker answers the next Produce requests with an error, and stores nothing."""
 
     kind = "produce_error"
     example = """\

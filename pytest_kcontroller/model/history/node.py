@@ -105,7 +105,7 @@ class ProduceDisturbed(HistoryEvent):
     kind = "produce.disturbed"
     text = "a Produce request for {partitions} failed at {point}"
     point: Point
-    partitions: Annotated[list[str], About("the partitions of the request, such as `orders-0`")]
+    partitions: Annotated[list[str], About("the affected partitions of the request, such as `orders-0`")]
     error: Annotated[str | None, About("the name of the injected error; null if the response was dropped")]
 
 

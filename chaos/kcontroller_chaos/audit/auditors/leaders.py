@@ -94,7 +94,7 @@ class LeaderAuditor(Auditor):
         if event["kind"] != ProduceDisturbed.kind:
             self._brokers.apply(event)
         elif event["error"] and (broker := self._brokers.get(writer_node(event))):
-            self._produce.rejected_by_fault(broker, ErrorCode[event["error"]])
+            self._produce.rejected_by_fault(broker, event["partitions"], ErrorCode[event["error"]])
 
     def disk(self, change: DiskChange) -> None:
         self._brokers.disk(change)

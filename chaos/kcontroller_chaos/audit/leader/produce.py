@@ -20,6 +20,7 @@ The steps share three pieces of state:
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary
 
@@ -81,6 +82,8 @@ class _Batch:
     """The batch in the log, if it was appended as soon as the request arrived."""
     causes: set[int] = field(default_factory=set)
     """The errors that had a cause when the request arrived. Kept only for a request with several batches."""
+    rejected_with: int | None = None
+    """The error with which a fault has rejected the batch."""
 
 
 @dataclass(slots=True)
@@ -91,8 +94,6 @@ class _Request:
     """Whether the broker had the configs, so that it decided on each batch as soon as the request arrived."""
     new_topics: list[str]
     """The topics whose configs the broker first needed for this request."""
-    injected_error: int | None = None
-    """The error with which a fault has rejected the request."""
 
 
 class ProduceRules(Rules):
@@ -141,15 +142,19 @@ class ProduceRules(Rules):
                 self._make_due_when_committed(batch.led, state.wait, original)
                 batch.led.raise_floor(self.now_us())
 
-    def rejected_by_fault(self, broker: Broker, code: int) -> None:
-        """Notes that the broker will not act on the request that it has just read, but return this error."""
+    def rejected_by_fault(self, broker: Broker, partitions: Collection[str], code: int) -> None:
+        """Notes that the broker will return this error for these partitions of the request that it has just read."""
         state = self._latest[broker.id]
-        state.injected_error = code
-        state.wait.end()
         for batch in state.batches:
-            self._stop_expecting_append(broker, batch)
+            if str(batch.tp) in partitions:
+                batch.rejected_with = code
+                self._stop_expecting_append(broker, batch)
+        remaining_topics = {batch.tp.topic for batch in state.batches if batch.rejected_with is None}
+        if not remaining_topics:
+            state.wait.end()
         for topic in state.new_topics:
-            del broker.config_needed_us[topic]
+            if topic not in remaining_topics:
+                broker.config_needed_us.pop(topic, None)
 
     def _make_due_when_committed(self, led: Led, wait: Wait, stored: BatchHeader) -> None:
         """Makes the response due when the batch is certainly committed."""
@@ -244,7 +249,7 @@ class ProduceRules(Rules):
                 self.report.add(RESPONSES, "produce-result", f"{seen}, {written}", broker, batch.tp)
             elif result.error_code == ErrorCode.NONE:
                 self._check_success(exchange, broker, batch, result, is_single=is_single)
-            elif is_exact and result.error_code != state.injected_error:
+            elif is_exact and result.error_code != batch.rejected_with:
                 self._check_failure(exchange, broker, batch, result.error_code, configured=state.configured)
 
     def _stop_expecting_append(self, broker: Broker, batch: _Batch) -> None:

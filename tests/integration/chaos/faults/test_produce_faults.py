@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.faults._counted import MAX_COUNT, PRODUCE_WAIT_S
 from kcontroller_chaos.faults.produce_error import ERRORS
 from kcontroller_chaos.history.read import read_history
@@ -22,7 +23,7 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.controller.machines.partitions import PartitionMachine
 from pytest_kcontroller.errors import EnvironmentFailure, ProduceError, UsageError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.node import requests
+from pytest_kcontroller.node import produce_faults
 from pytest_kcontroller.wire.errors import ErrorCode
 from tests.tools.tiers import exhaustive_except
 
@@ -128,6 +129,67 @@ def test_overlapping_faults_keep_their_own_counts(run: Run) -> None:
     assert outcome.verdict == "held", outcome.details["parts"]
     hit_by = sorted(event["point"].rpartition(":")[2] for event in outcome.events("produce.disturbed"))
     assert hit_by == ["fault-0"] * 2 + ["fault-1"] * 3 + ["fault-2"] + ["fault-3"] * 2
+
+
+NEIGHBOUR = table("topics", {"name": "orders-0", "replicas": [[0, 1], [0, 1]]})
+"""Node 0 leads these partitions too, and their names start like that of the target."""
+
+
+def hit_partitions(outcome: Outcome) -> set[str]:
+    return {partition for event in outcome.events("produce.disturbed") for partition in event["partitions"]}
+
+
+@EACH_FAULT
+@pytest.mark.parametrize(
+    ("target", "hit"), [("leader-of:orders-00", {"orders-0"}), ("node:0", {"orders-0", "orders-0-0", "orders-0-1"})]
+)
+def test_only_a_target_that_names_a_partition_spares_the_others(
+    run: Run, keys: dict[str, object], target: str, hit: set[str]
+) -> None:
+    outcome = run(NEIGHBOUR, producer(), producer(topic="orders-0"), fault(keys, target=target, count=9))
+    assert outcome.verdict == "held", outcome.details["parts"]
+    assert hit_partitions(outcome) == hit
+
+
+def test_the_other_partitions_of_a_request_are_handled(run: Run) -> None:
+    """The probe writes several partitions at once, and the auditors check each result."""
+    probe = table("workload", {"kind": "probe", "topic": "orders-0", "rate": 50})
+    faults = [fault(REJECT, target=f"leader-of:orders-0-{number}", count=10, at_s=number) for number in (0, 1)]
+    outcome = run(NEIGHBOUR, probe, *faults)
+    assert outcome.verdict == "held", outcome.details["parts"]
+    hits = {
+        (event["point"].rpartition(":")[2], *set(event["partitions"])) for event in outcome.events("produce.disturbed")
+    }
+    assert hits == {("fault-0", "orders-0-0"), ("fault-1", "orders-0-1")}
+
+
+def test_a_fault_on_an_idle_partition_names_it(run: Run) -> None:
+    idle = fault(REJECT, target="leader-of:orders-0-1", duration_s=1)
+    outcome = run(NEIGHBOUR, producer(), idle, fault(DROP, at_s=2))
+    (missed,) = outcome.events("fault.not-observed")
+    assert "the fault hit no Produce request for orders-0-1" in missed["why"]
+
+
+@pytest.mark.parametrize(
+    ("workload", "targets"),
+    [
+        ({"kind": "produce", "topic": "orders"}, {"leader-of:orders-0"}),
+        ({"kind": "consume"}, {"random"}),
+        ({"kind": "command", "command": "true", "consumes": ["idle"]}, {"random"}),
+        ({"kind": "command", "command": "true", "consumes": ["idle"], "expect": "ORDERS"}, {"leader-of:orders-0"}),
+    ],
+    ids=["producer", "consumer", "undeclared", "expected"],
+)
+def test_the_generator_names_only_written_partitions(
+    tmp_path: Path, workload: dict[str, object], targets: set[str]
+) -> None:
+    clients = table("workload", workload).replace('"ORDERS"', '[{topic = "orders", source = "idle"}]')
+    generator = '[generator]\nfaults = ["produce_error"]\ntargets = ["leader"]\n'
+    file = tmp_path / "generated.toml"
+    file.write_text(CAMPAIGN.format(duration_s=60) + clients + generator)
+    actions = build_schedule(load_campaign(file), 1).actions
+    assert {action.target for action in actions} == targets
+    assert {action.parameters["count"] for action in actions} == {1}
 
 
 def lasted_s(outcome: Outcome) -> float:
@@ -263,8 +325,7 @@ def test_the_same_error_without_a_cause_is_found_once_the_count_is_spent(
 def test_a_broker_that_returns_another_error_than_the_injected_one_is_blamed(
     run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    original = requests._rejection
-    monkeypatch.setattr(requests, "_rejection", lambda request, _: original(request, ErrorCode.CORRUPT_MESSAGE))
+    monkeypatch.setattr(produce_faults, "ErrorCode", {REJECT["error"]: ErrorCode.CORRUPT_MESSAGE})
     assert run(producer(), fault(REJECT)).violated == {"leader-errors-have-causes"}
 
 
@@ -299,7 +360,12 @@ def test_the_fixture_rejects_and_drops(kcluster: KCluster, chaos: Any) -> None:
         kcluster.produce("orders", ["retried"])
     with chaos.fault("drop_reply", request="Produce"):
         kcluster.produce("orders", ["once"])
-    assert [record.value for record in kcluster.consume("orders")] == [b"retried", b"once"]
+    kcluster.create_topic("invoices")
+    with chaos.fault("produce_error", error="MESSAGE_TOO_LARGE", target="leader-of:invoices-0"):
+        kcluster.produce("orders", ["spared"])
+        with pytest.raises(ProduceError, match="TOO_LARGE"):
+            kcluster.produce("invoices", ["rejected"])
+    assert [record.value for record in kcluster.consume("orders")] == [b"retried", b"once", b"spared"]
     kcluster.check()
 
     with pytest.raises(EnvironmentFailure, match="hit no Produce request"):
