@@ -22,16 +22,18 @@ from pytest_kcontroller.wire.server import Handler
 def with_produce_faults(handler: Handler, holds: Holds) -> Handler:
     async def handle(request: ProduceRequest) -> ProduceResponse | None:
         partitions = [f"{topic.name}-{entry.index}" for topic in request.topic_data for entry in topic.partition_data]
-        errors = holds.produce_errors(partitions)
-        response = await handler(_without(request, errors) if errors else request)
-        if not isinstance(response, ProduceResponse):
-            if errors:  # with acks=0 there is no response, so an error closes the connection, as in Kafka
-                raise ConnectionClosedError("a Produce request with acks=0 got an error")
+        rejected = holds.produce_errors(partitions, appended=False)
+        response = await handler(_without(request, rejected) if rejected else request)
+        if not isinstance(response, ProduceResponse):  # acks=0, and the handler has appended all that it got
+            appended = [partition for partition in partitions if partition not in rejected]
+            if holds.produce_errors(appended, appended=True) or rejected:
+                raise ConnectionClosedError("a Produce request with acks=0 got an error")  # as in Kafka
             return None
-        if errors:
-            for topic, results in zip(request.topic_data, response.responses, strict=True):
-                _insert_rejections(topic, results, errors)
-        elif holds.loses_produce_response(partitions):
+
+        failed = _fail_appended(response, holds)
+        for topic, results in zip(request.topic_data, response.responses, strict=True):
+            _insert_rejections(topic, results, rejected)
+        if not rejected and not failed and holds.loses_produce_response(partitions):
             raise ConnectionClosedError("the response to Produce was dropped")
         return response
 
@@ -46,6 +48,20 @@ def _without(request: ProduceRequest, partitions: Collection[str]) -> ProduceReq
         kept = [entry for entry in topic.partition_data if f"{topic.name}-{entry.index}" not in partitions]
         rest.topic_data.append(replace(topic, partition_data=kept))
     return rest
+
+
+def _fail_appended(response: ProduceResponse, holds: Holds) -> bool:
+    """Replaces successes with the errors that follow an append, and returns whether it did. The broker's own errors stay."""
+    successes = []
+    for topic in response.responses:
+        for result in topic.partition_responses:
+            if result.error_code == ErrorCode.NONE:
+                successes.append((f"{topic.name}-{result.index}", result))
+    errors = holds.produce_errors([partition for partition, _ in successes], appended=True)
+    for partition, result in successes:
+        if partition in errors:
+            result.error_code = ErrorCode[errors[partition]]
+    return bool(errors)
 
 
 def _insert_rejections(topic: TopicProduceData, results: TopicProduceResponse, errors: Mapping[str, str]) -> None:

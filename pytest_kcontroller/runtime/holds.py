@@ -50,6 +50,9 @@ PRODUCE = "Produce"
 PRODUCE_ERROR = "node.produce-error"
 """A Produce request gets an error. Takes its name as a suffix: `node.produce-error:CORRUPT_MESSAGE`. See `produce_point`."""
 
+AFTER_APPEND = ("NOT_ENOUGH_REPLICAS_AFTER_APPEND", "REQUEST_TIMED_OUT")
+"""The errors that Kafka returns while it waits for the followers (kafka.server.DelayedProduce), with the records stored."""
+
 _PRODUCE_REPLIES = f"{REPLY}:{PRODUCE}:"
 _PRODUCE_ERRORS = f"{PRODUCE_ERROR}:"
 _WITH_SUFFIX = (SENDER, REQUEST, REPLY)
@@ -103,12 +106,16 @@ class Holds:
         self._record(AnswerLost(point=point))
         return True
 
-    def produce_errors(self, partitions: Sequence[str]) -> dict[str, str]:
-        """Returns the error's name for each partition of the current Produce request that is hit, and counts the hits."""
+    def produce_errors(self, partitions: Sequence[str], *, appended: bool) -> dict[str, str]:
+        """Returns the error's name for each partition of the current Produce request that is hit, and counts the hits.
+
+        `appended` says whether the broker has stored their records. Only then do the errors of AFTER_APPEND apply.
+        """
         errors: dict[str, str] = {}
         for point, matching in self._matching(_PRODUCE_ERRORS, partitions):
             error = point.split(":")[1]
-            if hit := [partition for partition in matching if partition not in errors]:
+            hit = [partition for partition in matching if partition not in errors]
+            if hit and (error in AFTER_APPEND) == appended:
                 self._count(point)
                 self._record(ProduceDisturbed(point=point, partitions=hit, error=error))
                 errors |= dict.fromkeys(hit, error)

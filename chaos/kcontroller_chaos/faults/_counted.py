@@ -84,7 +84,8 @@ class CountedFault(HoldPointFault):
             missed = f" for {partition}, so name a partition that is written, or use `node:N` for all of a broker"
         return (
             f"the fault hit no Produce request{missed}; the fault does not follow a new leader, "
-            "a restart of the broker ends it, and `acks=0` has no response to drop"
+            "a restart of the broker ends it, an error after the append needs a successful write, "
+            "and `acks=0` has no response to drop"
         )
 
     def _is_hit(self, event: Event, on: Injection) -> bool:

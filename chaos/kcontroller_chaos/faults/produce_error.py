@@ -1,6 +1,6 @@
-"""The `produce_error` fault, which makes a broker reject the records of producers.
+"""The `produce_error` fault, which makes a broker return an error to producers.
 
-Evidence: the broker records a rejected request.
+Evidence: the broker records a request that got the error.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ ERRORS = tuple(sorted(code.name for code in (*_DOCUMENTED, *_ALSO_HANDLED)))
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ProduceErrorFault(CountedFault):
-    """The broker answers the next Produce requests with an error, and stores nothing."""
+    """The broker answers the next Produce requests with an error."""
 
     kind = "produce_error"
     example = """\
@@ -75,7 +75,7 @@ topic = "payments"
 """
 
     error: str = parameter(ErrorCode.NOT_ENOUGH_REPLICAS.name, "Kafka's name of the error", choices=ERRORS)
-    count: int = parameter(1, "maximum number of requests to reject", least=1, most=MAX_COUNT)
+    count: int = parameter(1, "maximum number of requests that get the error", least=1, most=MAX_COUNT)
 
     @property
     def on_produce(self) -> bool:

@@ -100,7 +100,7 @@ class AnswerLost(HistoryEvent):
 
 @event
 class ProduceDisturbed(HistoryEvent):
-    """A fault made the broker reject a Produce request without storing it, or drop the response to one."""
+    """A fault made the broker return an error for a Produce request, or drop the response to one."""
 
     kind = "produce.disturbed"
     text = "a Produce request for {partitions} failed at {point}"

@@ -55,6 +55,8 @@ def test_duplicates_retries_and_errors(kcluster: KCluster, chaos: Any, client: s
     with CLIENTS[client](kcluster.bootstrap_servers, idempotent=idempotent) as send:
         with chaos.fault("drop_reply", request="Produce"):
             assert send(b"dropped") is None
+        with chaos.fault("produce_error", error="REQUEST_TIMED_OUT"):
+            assert send(b"timed out") is None
         with chaos.fault("produce_error", error="NOT_ENOUGH_REPLICAS", count=2):
             assert send(b"retried") is None
         with chaos.fault("produce_error", error="MESSAGE_TOO_LARGE"):
@@ -63,7 +65,8 @@ def test_duplicates_retries_and_errors(kcluster: KCluster, chaos: Any, client: s
 
     skips_sequence = idempotent and client != "confluent-kafka"  # only librdkafka starts a new epoch
     assert (later_error is not None) == skips_sequence, later_error
-    expected = [b"dropped"] * (1 if idempotent else 2) + [b"retried"]
+    copies = 1 if idempotent else 2
+    expected = [b"dropped"] * copies + [b"timed out"] * copies + [b"retried"]
     if not skips_sequence:
         expected.append(b"later")
     assert [record.value for record in kcluster.consume("orders")] == expected

@@ -19,6 +19,7 @@ from kcontroller_chaos.audit.logs import LogChange
 from kcontroller_chaos.audit.roles import writer_node
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.history import ProduceDisturbed
+from pytest_kcontroller.runtime.holds import AFTER_APPEND
 from pytest_kcontroller.sim.tap import DiskChange
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey
@@ -36,7 +37,7 @@ class LeaderAuditor(Auditor):
     - Its high watermark never decreases. It is the lowest offset that the ISR and the joining followers have fetched.
     - Fetch, ListOffsets and OffsetForLeaderEpoch return what the log on its disk holds.
     - An error is returned exactly if the role, the leader epoch, the batch, the ISR, a timeout or the disk explains it,
-      or a fault has injected it into that response.
+      or a fault has injected it into that response. One injected after the append must meet the rules for a success.
     - It requests the removal of a follower only after replica.lag.time.max.ms of lag, and an addition only for a live
       follower that has fetched up to the high watermark and the start of the epoch.
     - It requests those changes, retries them, notifies silent followers and completes waiting requests in time.
@@ -94,7 +95,10 @@ class LeaderAuditor(Auditor):
         if event["kind"] != ProduceDisturbed.kind:
             self._brokers.apply(event)
         elif event["error"] and (broker := self._brokers.get(writer_node(event))):
-            self._produce.rejected_by_fault(broker, event["partitions"], ErrorCode[event["error"]])
+            note = (
+                self._produce.failed_after_append if event["error"] in AFTER_APPEND else self._produce.rejected_by_fault
+            )
+            note(broker, event["partitions"], ErrorCode[event["error"]])
 
     def disk(self, change: DiskChange) -> None:
         self._brokers.disk(change)

@@ -106,6 +106,8 @@ class ProduceRules(Rules):
         """(broker, partition, fingerprint) -> the requested batches that the broker may still append."""
         self._latest: dict[int, _Request] = {}
         """The request that each broker has read last."""
+        self._hidden_successes: dict[tuple[Broker, str], tuple[int, int]] = {}
+        """(broker, partition) -> the time and the error with which a fault has replaced a success in the next response."""
 
     def handled(self, exchange: Exchange, broker: Broker) -> None:
         """Notes the request's batches, before the broker acts on them."""
@@ -155,6 +157,11 @@ class ProduceRules(Rules):
         for topic in state.new_topics:
             if topic not in remaining_topics:
                 broker.config_needed_us.pop(topic, None)
+
+    def failed_after_append(self, broker: Broker, partitions: Collection[str], code: int) -> None:
+        """Notes that the response that the broker writes now has this error in place of these partitions' success."""
+        for partition in partitions:
+            self._hidden_successes[broker, partition] = (self.now_us(), code)  # with acks=0, no response follows
 
     def _make_due_when_committed(self, led: Led, wait: Wait, stored: BatchHeader) -> None:
         """Makes the response due when the batch is certainly committed."""
@@ -249,8 +256,12 @@ class ProduceRules(Rules):
                 self.report.add(RESPONSES, "produce-result", f"{seen}, {written}", broker, batch.tp)
             elif result.error_code == ErrorCode.NONE:
                 self._check_success(exchange, broker, batch, result, is_single=is_single)
+            elif self._hidden_successes.get((broker, str(batch.tp))) == (self.now_us(), result.error_code):
+                if is_exact:
+                    self._check_success(exchange, broker, batch, result, is_single=is_single)
             elif is_exact and result.error_code != batch.rejected_with:
                 self._check_failure(exchange, broker, batch, result.error_code, configured=state.configured)
+        self._hidden_successes.clear()
 
     def _stop_expecting_append(self, broker: Broker, batch: _Batch) -> None:
         """Removes the batch from `_unappended`, so that a later write of it counts as unrequested."""

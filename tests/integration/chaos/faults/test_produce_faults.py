@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.audit.leader.report import RESPONSES
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.faults._counted import MAX_COUNT, PRODUCE_WAIT_S
@@ -24,6 +25,7 @@ from pytest_kcontroller.controller.machines.partitions import PartitionMachine
 from pytest_kcontroller.errors import EnvironmentFailure, ProduceError, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.node import produce_faults
+from pytest_kcontroller.runtime.holds import AFTER_APPEND
 from pytest_kcontroller.wire.errors import ErrorCode
 from tests.tools.tiers import exhaustive_except
 
@@ -99,7 +101,7 @@ def run(tmp_path: Path) -> Run:
     return run
 
 
-@pytest.mark.parametrize("error", exhaustive_except(ERRORS, "UNKNOWN_PRODUCER_ID"))
+@pytest.mark.parametrize("error", exhaustive_except(ERRORS, "UNKNOWN_PRODUCER_ID", "REQUEST_TIMED_OUT"))
 def test_every_client_survives_an_error_and_no_broker_is_blamed(run: Run, error: str) -> None:
     clients = producer(), producer(idempotent=True), producer(acks=1), producer(acks=0)
     probe = table("workload", {"kind": "probe", "topic": "orders"})
@@ -151,10 +153,13 @@ def test_only_a_target_that_names_a_partition_spares_the_others(
     assert hit_partitions(outcome) == hit
 
 
-def test_the_other_partitions_of_a_request_are_handled(run: Run) -> None:
+@pytest.mark.parametrize("error", ["MESSAGE_TOO_LARGE", "REQUEST_TIMED_OUT"])
+def test_the_other_partitions_of_a_request_are_handled(run: Run, error: str) -> None:
     """The probe writes several partitions at once, and the auditors check each result."""
     probe = table("workload", {"kind": "probe", "topic": "orders-0", "rate": 50})
-    faults = [fault(REJECT, target=f"leader-of:orders-0-{number}", count=10, at_s=number) for number in (0, 1)]
+    faults = [
+        fault(REJECT, error=error, target=f"leader-of:orders-0-{number}", count=10, at_s=number) for number in (0, 1)
+    ]
     outcome = run(NEIGHBOUR, probe, *faults)
     assert outcome.verdict == "held", outcome.details["parts"]
     hits = {
@@ -325,16 +330,46 @@ def test_the_same_error_without_a_cause_is_found_once_the_count_is_spent(
 def test_a_broker_that_returns_another_error_than_the_injected_one_is_blamed(
     run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(produce_faults, "ErrorCode", {REJECT["error"]: ErrorCode.CORRUPT_MESSAGE})
+    original = produce_faults._insert_rejections
+
+    def swap(topic: Any, results: Any, errors: dict[str, str]) -> None:
+        original(topic, results, dict.fromkeys(errors, "CORRUPT_MESSAGE"))
+
+    monkeypatch.setattr(produce_faults, "_insert_rejections", swap)
     assert run(producer(), fault(REJECT)).violated == {"leader-errors-have-causes"}
 
 
 def test_a_follower_may_stay_in_the_isr_while_every_record_is_rejected(run: Run) -> None:
-    """After REQUEST_TIMED_OUT, the producer cannot tell that the leader has nothing new."""
+    """After UNKNOWN_SERVER_ERROR, the producer cannot tell that the leader has nothing new."""
     cut = fault({"kind": "partition"}, mode="data", target="node:1", at_s=1.01, duration_s=60)
-    timeouts = fault(REJECT, error="REQUEST_TIMED_OUT", count=1000, duration_s=61)
-    outcome = run(producer(rate=1), timeouts, cut, duration_s=63)
+    errors = fault(REJECT, error="UNKNOWN_SERVER_ERROR", count=1000, duration_s=61)
+    outcome = run(producer(rate=1), errors, cut, duration_s=63)
     assert outcome.verdict == "held", outcome.details["parts"]
+
+
+def test_a_broker_that_hides_a_wrong_success_behind_the_error_is_blamed(
+    run: Run, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    original = produce_faults._fail_appended
+
+    def misplace(response: Any, holds: Any) -> bool:
+        failed = original(response, holds)
+        response.responses[0].partition_responses[0].base_offset += failed
+        return failed
+
+    monkeypatch.setattr(produce_faults, "_fail_appended", misplace)
+    assert run(producer(), fault(REJECT, error="REQUEST_TIMED_OUT")).violated == {RESPONSES}
+
+
+def test_a_real_timeout_does_not_count_as_the_injected_error(run: Run) -> None:
+    """Only the records with acks=0 are appended without an error while the follower is cut off."""
+    cut = fault({"kind": "partition"}, mode="data", target="node:1", at_s=0.5, duration_s=8)
+    errors = fault(REJECT, error="REQUEST_TIMED_OUT", count=1000, duration_s=6)
+    alone = run(producer(timeout_s=1), cut, errors, duration_s=9)
+    assert ("info", "REQUEST_TIMED_OUT") in alone.results()
+    assert not alone.events("produce.disturbed")
+    mixed = run(producer(timeout_s=1), producer(acks=0), cut, errors, duration_s=9)
+    assert mixed.verdict == "held", mixed.details["parts"]
 
 
 @EACH_FAULT
@@ -372,3 +407,16 @@ def test_the_fixture_rejects_and_drops(kcluster: KCluster, chaos: Any) -> None:
         chaos.inject("produce_error").heal()
     with pytest.raises(EnvironmentFailure, match="waited for a LeaderAndIsr request"):
         chaos.inject("drop_reply").heal()
+
+
+@pytest.mark.parametrize("error", AFTER_APPEND)
+@pytest.mark.kcontroller(backend="sim", nodes=2)
+def test_an_error_after_the_append_leaves_the_record(kcluster: KCluster, chaos: Any, error: str) -> None:
+    kcluster.create_topic("orders", assignment={0: [0, 1]})
+    kcluster.wait_until_converged()
+    with chaos.fault("produce_error", error=error, target=0), pytest.raises(ProduceError, match=error):
+        kcluster.produce("orders", ["in doubt"], acks=1)
+    with chaos.fault("produce_error", error=error, target=0, count=2):
+        kcluster.produce("orders", ["once"])  # an idempotent retry
+    assert [record.value for record in kcluster.consume("orders")] == [b"in doubt", b"once"]
+    kcluster.check()
