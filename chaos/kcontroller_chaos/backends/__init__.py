@@ -188,6 +188,8 @@ class Backend:
             if capability in self.lacks:
                 others = [backend.name for backend in BACKENDS if capability not in backend.lacks]
                 hint = f"use backend {' or '.join(others)}" if others else "no backend supports it"
+                if others and not with_capabilities(needed):
+                    hint += ", and remove what is unsupported there: no backend has all that the campaign needs"
                 what = f"backend {self.name!r} does not support {capability}"
                 if user := next((fault for fault in faults if capability in fault.needs), None):
                     name = user.kind if user.mode is None else f"{user.kind}:{user.mode}"

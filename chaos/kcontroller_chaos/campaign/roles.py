@@ -21,7 +21,7 @@ NO_BUILTIN_BROKERS = (
     "remove `controllers`, and use a backend with built-in nodes",
 )
 """A message and a hint."""
-_OF_BROKERS = ("random", "others", "rack", "leader-of")
+_OF_BROKERS = ("random", "others", "rack", "leader-of", "coordinator-of")
 """The targets that are always brokers."""
 
 

@@ -20,6 +20,11 @@ def is_program_target(target: str) -> bool:
     return target in ("random", ZOOKEEPER) or target.partition(":")[0] in ("owner-of", "node", "rack")
 
 
+def needs_groups(target: str) -> bool:
+    """Returns whether the target works only on brokers that have consumer groups."""
+    return node_target(target).startswith("coordinator-of:")
+
+
 def is_group(target: str) -> bool:
     """Returns whether a fault with this target affects several nodes at once."""
     return target == "others" or target.startswith("rack:")
@@ -49,6 +54,9 @@ def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | Non
     if name == "owner-of" and colon:
         why = owner_path_problem(argument)
         return None if why is None else (f"{target!r} is not a znode path: {why}", "write owner-of:/a/znode")
+    if name == "coordinator-of":
+        hint = "write the consumer's group.id, as in coordinator-of:billing"
+        return None if argument else (f"{target!r} names no consumer group", hint)
     plain = target in [form for form in TARGETS if ":" not in form]
     topic, _, partition = argument.rpartition("-")
     numbered = argument if name == "node" else partition if name == "leader-of" and topic else None

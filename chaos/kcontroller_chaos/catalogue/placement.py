@@ -36,6 +36,7 @@ _NODES = (
     SAME,
     "node:N",
     "leader-of:TOPIC-N",
+    "coordinator-of:GROUP",
     "owner-of:PATH",
     "rack:NAME",
 )

@@ -4,6 +4,7 @@ controller             the node named in /controller
 new-controller         the same; reads better for a fault that waits for an election
 owner-of:PATH          the node whose session owns that ephemeral znode or, in a lock recipe, its first child
 leader-of:TOPIC-N      the leader in that partition's state znode
+coordinator-of:GROUP   the broker that coordinates that consumer group, once the group has committed an offset
 others                 all running nodes except the controller
 rack:NAME              all running nodes in that rack
 any                    with a crash point: the first running node to reach it
@@ -18,13 +19,15 @@ With `controllers`, the targets `others`, `rack:NAME` and `random` are brokers.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 
 from kcontroller_chaos.catalogue.placement import node_target
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults.expiry_storm import ExpiryStorm
 from kcontroller_chaos.faults.session_expiry import SessionExpiry
+from kcontroller_chaos.runner.coordinators import find_coordinator
 from kcontroller_chaos.runner.logged_roles import LoggedRoles
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, GROUPS
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -64,6 +67,10 @@ async def resolve(
         match = await owner_of(cluster, argument)
     elif name == "leader-of":
         match = await _leader(roles, argument)
+    elif name == "coordinator-of" and cluster.has(GROUPS):
+        match = None
+        with suppress(EnvironmentFailure):
+            match = await find_coordinator(cluster, argument)
     else:
         raise EnvironmentFailure(f"the target {target!r} is not supported by this backend")
     return () if match is None else (match,)
@@ -71,7 +78,7 @@ async def resolve(
 
 def is_role(target: str) -> bool:
     """Whether the target passes to another broker when the session of its node ends."""
-    return target.partition(":")[0] in ("controller", "new-controller", "leader-of")
+    return target.partition(":")[0] in ("controller", "new-controller", "leader-of", "coordinator-of")
 
 
 async def owner_of(cluster: Cluster, path: str) -> int | None:
@@ -104,8 +111,13 @@ def needs_session(cluster: Cluster, fault: Fault) -> bool:
 
 async def explain_missing_target(cluster: Cluster, target: str) -> str:
     """Returns a message suffix (": ...") that explains why no node matches `target`, or "" if the cause is unknown."""
-    name, _, path = node_target(target).partition(":")
-    return f": {await explain_missing_owner(cluster, path)}" if name == "owner-of" else ""
+    name, _, argument = node_target(target).partition(":")
+    if name == "coordinator-of":
+        try:
+            await find_coordinator(cluster, argument)
+        except EnvironmentFailure as error:
+            return f": {error}"
+    return f": {await explain_missing_owner(cluster, argument)}" if name == "owner-of" else ""
 
 
 async def explain_missing_owner(cluster: Cluster, path: str) -> str:

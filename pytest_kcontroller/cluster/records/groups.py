@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pytest_kcontroller.cluster.records.client import Client
+from pytest_kcontroller.cluster.records.connections import Connection
 from pytest_kcontroller.cluster.records.errors import ClientError
 from pytest_kcontroller.cluster.records.fetching import DEBUGGING_ID, EARLIEST, LATEST, Source
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -13,8 +14,12 @@ from pytest_kcontroller.wire.messages import OffsetFetchRequest
 
 async def committed_offsets(client: Client, group: str) -> dict[TopicPartition, int]:
     """Returns the group's offsets in all topics. An offset in a transaction appears once that is committed."""
-    coordinator = await client.coordinator(group)
-    response = await coordinator.request(OffsetFetchRequest(group_id=group, topics=None), client.request_timeout_s)
+    return await fetch_offsets(await client.coordinator(group), group, client.request_timeout_s)
+
+
+async def fetch_offsets(coordinator: Connection, group: str, timeout_s: float) -> dict[TopicPartition, int]:
+    """Like `committed_offsets`, for a coordinator that is already known."""
+    response = await coordinator.request(OffsetFetchRequest(group_id=group, topics=None), timeout_s)
     if response.error_code:
         raise ClientError(response.error_code, f"node {coordinator.node} did not return the offsets of {group!r}")
     offsets = {}

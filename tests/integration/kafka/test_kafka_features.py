@@ -22,7 +22,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
 
-from pytest_kcontroller.errors import UsageError, WaitTimeoutError
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.group_consumers import coordinator_of
 from tests.tools.waiting import wait_until
@@ -33,7 +33,7 @@ TIMEOUT_S = scaled(60)
 
 
 @pytest.mark.kcontroller(nodes=3, session_timeout_ms=6000, config=CONFIG)
-def test_features(kcluster):
+def test_features(kcluster, chaos, monkeypatch):
     servers = {"bootstrap.servers": kcluster.bootstrap_servers, "log_level": 0}
     reading = {**servers, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
     kcluster.create_topic("orders", replication_factor=3, config={"cleanup.policy": "delete"})
@@ -72,7 +72,13 @@ def test_features(kcluster):
 
     asyncio.run(create_during_the_wait())
     kcluster.wait_until_converged()
-    kcluster.kill(coordinator_of(kcluster, "billing"), end_session=True)
+    coordinator = coordinator_of(kcluster, "billing")
+    with chaos.fault("latency", mode="client", target="coordinator-of:billing") as delay:
+        assert delay.nodes == (coordinator,)
+    monkeypatch.setattr("pytest_kcontroller.fixtures.cluster.chaos.TARGET_S", 0)
+    with pytest.raises(EnvironmentFailure, match="the group 'biling' has no committed offsets"):
+        chaos.inject("kill", target="coordinator-of:biling")
+    kcluster.kill(coordinator, end_session=True)
     kcluster.wait_for_group("billing", ["orders", "prices"], timeout_s=60)  # the coordinator moves; "prices" is empty
     kcluster.wait_until_converged()
 
