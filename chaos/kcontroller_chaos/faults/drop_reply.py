@@ -30,7 +30,12 @@ duration_s = 2
 {WORKLOAD}"""
 
     request: str = parameter(REQUESTS[0], "the API of the requests", choices=(*REQUESTS, PRODUCE))
-    count: int = parameter(1, "maximum number of responses to drop", least=1, most=MAX_COUNT)
+    count: int = parameter(
+        1,
+        "maximum number of responses to drop (on Produce, all by default if duration_s or until is set)",
+        least=1,
+        most=MAX_COUNT,
+    )
 
     @property
     def on_produce(self) -> bool:

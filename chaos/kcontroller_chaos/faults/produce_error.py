@@ -75,7 +75,12 @@ topic = "payments"
 """
 
     error: str = parameter(ErrorCode.NOT_ENOUGH_REPLICAS.name, "Kafka's name of the error", choices=ERRORS)
-    count: int = parameter(1, "maximum number of requests that get the error", least=1, most=MAX_COUNT)
+    count: int = parameter(
+        1,
+        "maximum number of requests that get the error (all by default if duration_s or until is set)",
+        least=1,
+        most=MAX_COUNT,
+    )
 
     @property
     def on_produce(self) -> bool:

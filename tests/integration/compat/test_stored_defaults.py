@@ -18,6 +18,7 @@ pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
 LATER = {
     "allow_overlap": False,
+    "count": 5,
     "default_loss_limit": True,
     "layout_configs": True,
     "plugin_defaults": "2.0",
@@ -30,7 +31,7 @@ LATER = {
     "strict_policies": True,
 }
 """Another value than the former one for each key."""
-STATED_OTHERWISE = ("layout_configs", "probe", "skip_unread_nodes", "spread_s")
+STATED_OTHERWISE = ("count", "layout_configs", "probe", "skip_unread_nodes", "spread_s")
 """A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
 SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 KILL = """

@@ -5,24 +5,27 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Callable
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from kcontroller_chaos.audit.leader.report import RESPONSES
+from kcontroller_chaos.campaign.defaults import as_new_file
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.faults._counted import MAX_COUNT, PRODUCE_WAIT_S
 from kcontroller_chaos.faults.produce_error import ERRORS
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.runner.run import Options, run_once
+from kcontroller_chaos.search import RunSpec, StoredSchedule
 from pytest_kcontroller import KCluster
 from pytest_kcontroller.broker.replication.handlers import produce
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.controller.machines.partitions import PartitionMachine
-from pytest_kcontroller.errors import EnvironmentFailure, ProduceError, UsageError
+from pytest_kcontroller.errors import EnvironmentFailure, ProduceError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.node import produce_faults
 from pytest_kcontroller.runtime.holds import AFTER_APPEND
@@ -222,15 +225,46 @@ GATE = "[thresholds]\nmax_longest_outage_s = 1\n"
 
 
 @EACH_FAULT
-@pytest.mark.parametrize("end", [{"duration_s": 2}, {"until": "observed:fault-0"}], ids=["duration_s", "until"])
-def test_a_gate_needs_the_count_of_a_fault_with_an_end(run: Run, keys: dict[str, object], end: dict[str, Any]) -> None:
-    with pytest.raises(UsageError, match=r"without `count`, \w+ hits only one request"):
-        run(producer(), fault(keys, **end), GATE)
+@pytest.mark.parametrize("end", [{"duration_s": 1}, {"until": "observed:fault-1"}], ids=["duration_s", "until"])
+def test_a_fault_with_an_end_and_no_count_hits_every_request(
+    run: Run, keys: dict[str, object], end: dict[str, object]
+) -> None:
+    later = fault({"kind": "latency"}, target="node:2", at_s=2)
+    outcome = run(producer(), fault(keys, **end), later)
+    assert outcome.verdict == "held", outcome.details["parts"]
+    hits_us = [event["t_us"] for event in outcome.events("produce.disturbed")]
+    assert (hits_us[-1] - hits_us[0]) / 1e6 == pytest.approx(lasted_s(outcome), abs=0.3)
+    assert lasted_s(outcome) > 0.6
 
 
-@pytest.mark.parametrize(("count", "violated"), [(1, set()), (MAX_COUNT, {"max_longest_outage_s"})])
-def test_a_gate_measures_the_stated_count(run: Run, count: int, violated: set[str]) -> None:
-    outcome = run(producer(), fault(REJECT, count=count, duration_s=2), GATE, duration_s=4)
+def test_only_a_new_fault_on_produce_with_an_end_has_no_limit() -> None:
+    faults = (
+        fault(REJECT, duration_s=1),
+        fault(REJECT),
+        fault(REJECT, duration_s=1, count=2),
+        fault(DROP, request="UpdateMetadata", duration_s=1),
+    )
+    text = CAMPAIGN.format(duration_s=3) + producer() + "".join(faults)
+
+    def counts(spec: RunSpec) -> list[int]:
+        return [listed.fault.parameters["count"] for listed in spec.load_campaign().faults]
+
+    new = RunSpec(campaign=text)
+    stored = replace(new, schedule=StoredSchedule(1, ()))
+    assert counts(new) == [MAX_COUNT, 1, 2, 1]
+    assert counts(replace(stored, defaults=new.load_campaign().defaults)) == counts(new)
+
+    shrunk = RunSpec(campaign=f"# minimised by `kcontroller shrink`{text}")
+    copy_in_report = RunSpec(campaign=as_new_file(text.encode(), Path("campaign.toml"), {}).decode())
+    for of_earlier_release in (stored, shrunk, copy_in_report):
+        assert counts(of_earlier_release) == [1, 1, 2, 1]
+
+
+@pytest.mark.parametrize(("keys", "violated"), [({"count": 1}, set()), ({}, {"max_longest_outage_s"})])
+def test_a_gate_measures_the_duration_unless_a_count_is_stated(
+    run: Run, keys: dict[str, object], violated: set[str]
+) -> None:
+    outcome = run(producer(), fault(REJECT, duration_s=2, **keys), GATE, duration_s=4)
     assert outcome.violated == violated
 
 
@@ -323,7 +357,7 @@ def test_the_same_error_without_a_cause_is_found_once_the_count_is_spent(
 
     monkeypatch.setattr(produce, "_admit", reject)
     injected = {**keys, "error": "CORRUPT_MESSAGE"} if keys is REJECT else keys
-    outcome = run(producer(), fault(injected, duration_s=7), duration_s=8)
+    outcome = run(producer(), fault(injected, count=1, duration_s=7), duration_s=8)
     assert outcome.violated == {"leader-errors-have-causes", "due-work-is-done"}
 
 
@@ -420,3 +454,17 @@ def test_an_error_after_the_append_leaves_the_record(kcluster: KCluster, chaos: 
         kcluster.produce("orders", ["once"])  # an idempotent retry
     assert [record.value for record in kcluster.consume("orders")] == [b"in doubt", b"once"]
     kcluster.check()
+
+
+@pytest.mark.parametrize("end", [{"duration_s": 60}, {"until": "znode.created:/end"}], ids=["duration_s", "until"])
+@pytest.mark.kcontroller(backend="sim", nodes=1)
+def test_the_fixture_hits_every_request_of_a_fault_with_an_end(
+    kcluster: KCluster, chaos: Any, end: dict[str, object]
+) -> None:
+    kcluster.create_topic("orders")
+    for name, keys in {"counted": {"count": 1}, "lasting": {}}.items():
+        with chaos.fault("produce_error", error="MESSAGE_TOO_LARGE", **end, **keys):
+            for number in range(2):
+                with suppress(ProduceError):
+                    kcluster.produce("orders", [f"{name}-{number}"])
+    assert [record.value for record in kcluster.consume("orders")] == [b"counted-1"]
