@@ -92,7 +92,7 @@ class Consumers:
             if value not in spread:
                 for t_us in processed_us[value]:
                     positions.append((t_us, offset))
-        progress = Progress(positions)
+        progress = Progress(sorted(positions))  # steps that were read together have one time
         restart = self._restarts[name]
         catching_up = self._why_behind.get(name)
         is_passed_again = restart.passed_over(positions) if restart and catching_up else None

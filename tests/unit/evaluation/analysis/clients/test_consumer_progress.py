@@ -92,3 +92,14 @@ def test_check_needs_a_final_log_a_wait_and_a_record():
     assert "time to catch up" in consumers(run, "a").undecided
     run.process()
     assert "no acknowledged record of 't' was due" in consumers(run, "").undecided
+
+
+def test_a_skip_between_steps_with_one_time_is_found():
+    run = Application("t")
+    run.produce("b", 1)
+    earlier = len(run.steps)
+    run.process("a", "c", error=EXITED)
+    batch = run.steps[earlier : earlier + 4]
+    for step in batch:
+        step["t_us"] = batch[0]["t_us"]
+    assert "it went on at offset 2" in consumers(run, "abc").verdict("").seen
