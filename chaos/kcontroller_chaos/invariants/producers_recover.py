@@ -1,8 +1,10 @@
 """A Kafka `command` that produces gets another record acknowledged at the end, at least 5 s after the last healing.
 
 Each copy has `catch_up_s` for that. It is violated if the copy's sends still fail. A silent copy may only be idle, so it is
-unknown. So is one that exits with status 0 and had no acknowledgement since a fault, unless it has `expect`. A client with
-`consumes` or expected input is checked by its records instead. Only runs with a `command` list this invariant.
+unknown. So is one that exits with status 0 and had no acknowledgement since a fault, unless it has `expect`. If the fault
+hit the leader of partitions that it was writing, only those count. A client with `consumes` or expected input is checked by
+its records instead. Without `expect`, it is unknown if all its sends after the last healing failed. Only runs with a
+`command` list this invariant.
 """
 
 from __future__ import annotations
@@ -10,6 +12,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.clients.activity import FIRST_SCHEMA, Activity, Completion, activities
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.analysis.clients.applications import applications, missing_feature
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
@@ -46,10 +49,13 @@ class ProducersRecover(Invariant):
 
         verdicts = []
         for (name, copy), activity in activities(history).items():
-            if commands[name].has_input or not activity.is_producer:
+            if not activity.is_producer:
                 continue
             who = f"copy {copy} of the producer {name}"
-            if (name, copy) in waits:
+            if commands[name].has_input:
+                if not commands[name].expect:
+                    verdicts.append(_check_relay(history, who, activity))
+            elif (name, copy) in waits:
                 verdicts.append(_check_running(history, who, activity, waits[name, copy]))
             elif (name, copy) in exits and not commands[name].expect:
                 verdicts.append(_check_exited(history, who, activity, exits[name, copy]))
@@ -101,6 +107,16 @@ def _accepts_writes(history: History, topic: str) -> bool:
     return bool(leaders) and all(leader is not None and leader >= 0 for leader in leaders)
 
 
+def _check_relay(history: History, who: str, activity: Activity) -> Verdict:
+    """`consumes` checks only the input. Nothing waits for such a client, so its failures may still have been passing."""
+    healed_us = max((fault.to_us for fault in all_fault_periods(history)), default=FOREVER)
+    failures = [send for send in activity.failures if send.shows_recovery(healed_us, healed_us)]
+    if not failures or any(ack.t_us > healed_us for ack in activity.acknowledgements):
+        return Verdict.of(0)
+    seen = f"{pluralize(len(failures), 'send')} of {who} failed after the last healing, and none succeeded"
+    return Verdict.unknown(f"{seen}; to require its output, add `expect`")
+
+
 def _check_exited(history: History, who: str, activity: Activity, exited: WorkloadExitedLine) -> Verdict:
     exited_us = exited["t_us"]
     own = targets_of_copy(exited["workload"], exited["copy"])
@@ -110,10 +126,19 @@ def _check_exited(history: History, who: str, activity: Activity, exited: Worklo
         return Verdict.of(0).except_for([f"{who}, which exited before the first fault"] if faults else [])
 
     last_us = max((ack.t_us for ack in activity.acknowledgements), default=-FOREVER)
+    topics = {ack.topic for ack in activity.acknowledgements}
     for fault in begun:
-        if last_us <= _effect_us(history, fault, exited_us) + IN_FLIGHT_US:
-            what = f"{who} exited with status 0 at {seconds(exited_us)}, and had no acknowledgement since {fault}"
-            return Verdict.unknown(f"{what}; if it had finished, list its messages with `expect`")
+        since_us = _effect_us(history, fault, exited_us) + IN_FLIGHT_US
+        written = analyse(history).writes_at_faults.get(fault.fault, {})
+        hit = {str(tp): ack_us for tp, ack_us in written.items() if tp.topic in topics}
+        if last_us <= since_us:
+            lacking = f"since {fault}"
+        elif hit and max(hit.values()) <= since_us:
+            lacking = f"in {abridge(sorted(hit))} since {fault}"
+        else:
+            continue
+        what = f"{who} exited with status 0 at {seconds(exited_us)}, and had no acknowledgement {lacking}"
+        return Verdict.unknown(f"{what}; if it had finished, list its messages with `expect`")
     return Verdict.of(1)
 
 

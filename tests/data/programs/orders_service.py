@@ -1,14 +1,15 @@
 """orders_service.py BOOTSTRAP MODE: writes binary orders with librdkafka, at the pace and with the flaw of its mode.
 
-steady   an order every 0.1 s
-slow     an order every 12 s
-bursty   50 orders every 15 s
-batch    60 orders at the steady pace, and then it exits
-idle     one order, and then nothing
-relay    copies the topic `inbox` to `orders`
-fragile  raises when it loses its broker
-quitter  exits with status 0 when it loses its broker
-broken   sends only oversized orders once it has lost its broker
+steady     an order every 0.1 s
+slow       an order every 12 s
+bursty     50 orders every 15 s
+batch      60 orders at the steady pace, and then it exits
+idle       one order, and then nothing
+relay      copies the topic `inbox` to `orders`
+fragile    raises when it loses its broker
+quitter    exits with status 0 when it loses its broker
+impatient  exits with status 0 once a send has timed out, after 2 s
+broken     sends only oversized orders once it has lost its broker
 """
 
 import base64
@@ -26,7 +27,9 @@ BURST = 50 if mode == "bursty" else 1
 signals = []
 errors = []
 signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
-producer = Producer({"bootstrap.servers": servers, "enable.idempotence": True, "error_cb": errors.append})
+timeouts = []
+settings = {"bootstrap.servers": servers, "enable.idempotence": True, "error_cb": errors.append}
+producer = Producer(settings | ({"message.timeout.ms": 2000} if mode == "impatient" else {}))
 
 
 def say(outcome, f, topic, value, **fields):
@@ -35,20 +38,24 @@ def say(outcome, f, topic, value, **fields):
 
 
 def send(value, padding=b""):
-    say("invoke", "produce", "orders", value)
+    if mode != "impatient":  # it prints only acknowledgements
+        say("invoke", "produce", "orders", value)
     try:
-        producer.produce("orders", value + padding, on_delivery=report)
+        producer.produce("orders", value + padding, key=value, on_delivery=report)
     except KafkaException as error:
         say("fail", "produce", "orders", value, error=str(error))
 
 
 def report(error, message):
+    if error and mode == "impatient":
+        timeouts.append(error)
+        return
     say("info" if error else "ok", "produce", "orders", message.value())
 
 
 def write():
     count = 0
-    while not signals and not (mode == "batch" and count == 60):
+    while not signals and not timeouts and not (mode == "batch" and count == 60):
         if errors and mode == "fragile":
             raise RuntimeError("the broker went away")
         if errors and mode == "quitter":

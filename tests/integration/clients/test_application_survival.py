@@ -38,8 +38,8 @@ def service(mode):
     return f"{{python}} {SERVICE} {{bootstrap}} {mode}"
 
 
-def run(out, command, keys=READY, faults=RESTART):
-    text = f'{CAMPAIGN}{faults}[[workload]]\nkind = "command"\ncommand = {json.dumps(command)}\n{keys}'
+def run(out, command, keys=READY, faults=RESTART, campaign=CAMPAIGN):
+    text = f'{campaign}{faults}[[workload]]\nkind = "command"\ncommand = {json.dumps(command)}\n{keys}'
     return asyncio.run(run_once(parse_campaign(text.encode(), Path("orders.toml")), 1, Options(out=out)))
 
 
@@ -113,3 +113,23 @@ def test_a_correct_service_holds_with_default_settings(tmp_path, mode, faults):
     result = run(tmp_path, service(mode), READY + (RELAYS if mode == "relay" else ""), faults)
 
     assert result.verdict == "held", result.error or result.details["parts"]
+
+
+TWO_LEADERS = """
+campaign = {name = "orders", duration_s = 3}
+cluster = {nodes = 2, session_timeout_ms = 15000}
+topics = [{name = "orders", replicas = [[0], [1]]}]
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.fixed_times("the client must have written both partitions, and no event shows that")
+@pytest.mark.parametrize(("mode", "verdict"), [("impatient", "unknown"), ("batch", "held")])
+def test_a_healthy_partition_does_not_show_that_a_job_finished(tmp_path, mode, verdict):
+    fault = 'faults = [{kind = "kill", target = "node:1", at_s = 1.5, duration_s = 4}]\n'
+
+    result = run(tmp_path, service(mode), faults=fault, campaign=TWO_LEADERS)
+
+    assert result.verdict == verdict, result.error or result.details["parts"]
+    if verdict == "unknown":
+        assert "no acknowledgement in orders-1 since" in not_held(result)["producers-recover"]["seen"]

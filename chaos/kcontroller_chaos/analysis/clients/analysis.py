@@ -26,6 +26,7 @@ from kcontroller_chaos.analysis.clients.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.clients.timeouts import stored_after_timeout
 from kcontroller_chaos.analysis.clients.values import EXACT_SCHEMA
+from kcontroller_chaos.analysis.clients.writes_at_faults import writes_at_faults
 from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
 from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
@@ -138,6 +139,7 @@ class Analysis:
             str(tp): stored_after_timeout(history, partition) for tp, partition in logs.partitions.items()
         }
         """For each partition: the sends that timed out, although the final log has their records."""
+        self.writes_at_faults = writes_at_faults(history, logs.partitions, causes) if commands else {}
         self._command_notes = [*_command_notes(history, commands), *_forced_stop_notes(history)]
 
     @property

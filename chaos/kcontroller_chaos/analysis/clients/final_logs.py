@@ -306,6 +306,8 @@ class FinalLogs:
             produced = None if value is None else partition.produced.get(value)
             if value not in partition.stray_values and (produced is None or produced.outcome == FAIL):
                 why = "was never produced to this partition" if produced is None else "was reported as not written"
+                if produced is not None and produced.by_command:
+                    why += "; after a timeout, print `info` instead of `fail`"
                 seen = f"offset {offset} has {quote_value(value)}, which {why}"
                 self.origin.violate(tp, offset, seen, value=value, **_where(read))
         for why in sorted(skipped):

@@ -162,3 +162,18 @@ def test_a_producer_that_exits_needs_an_acknowledgement_since_each_fault(events,
 )
 def test_a_client_with_input_is_exempt(arguments):
     assert RECOVER.check(run([*FAULT, exited(6)], send(1), **arguments)).verdict == IDLE
+
+
+@pytest.mark.parametrize(
+    ("sends", "arguments", "verdict"),
+    [
+        ([send(1), send(5, "fail")], {}, UNKNOWN),
+        ([send(1), send(5, "fail"), send(6)], {}, IDLE),
+        ([send(1), send(3, "fail")], {}, IDLE),
+        ([send(1), send(5, "info", invoked_s=3)], {}, IDLE),
+        ([send(1), send(5, "fail")], {"expect": [{"topic": "t", "source": "in"}]}, IDLE),
+    ],
+    ids=["never works again", "recovers", "fails during the fault", "sent during the fault", "has expect"],
+)
+def test_input_alone_does_not_excuse_sends_that_still_fail(sends, arguments, verdict):
+    assert RECOVER.check(run(FAULT, *sends, consumes=["in"], **arguments)).verdict == verdict
