@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import tomllib
 from pathlib import Path
 
 from kcontroller_chaos.campaign.file import parse_campaign
+from kcontroller_chaos.campaign.toml_format import document_lines
 
 SIM = "--kc-backend=sim"
 HEAD = '[campaign]\nname = "x"\nduration_s = 2\n[cluster]\nnodes = 1\n[[topics]]\nname = "t"\n'
@@ -13,6 +15,16 @@ VIOLATES = HOLDS + '[[invariants]]\nkind = "exists_after_healing"\npath = "/miss
 EXPECTED = '[[expected]]\ninvariant = "{}"\nreason = "ISSUE-1"\nuntil = 2099-01-01\n'
 
 SERVICE = '[system]\ncommand = "{python} -m service {zk}"\n'
+SHRUNK_COMMENT = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
+
+
+def shrunk_text(text):
+    """Returns the campaign with what `shrink` added to it until 1.3.0."""
+    document = tomllib.loads(text)
+    document.setdefault("thresholds", {}).setdefault("faults_applied", 1)
+    for number, fault in enumerate(document.get("faults", ()), start=1):
+        fault.setdefault("id", f"f{number}")
+    return SHRUNK_COMMENT + "".join(f"{line}\n" for line in document_lines(document))
 
 
 def campaign_of(duration_s, tables):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from kcontroller_chaos.campaign.builtin import PREFIX
-from kcontroller_chaos.campaign.file import Campaign, is_shrunk
+from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.catalogue.invariants import from_entries, to_entries
 from kcontroller_chaos.evaluation.usage import Kind, Named, NamedEntry
 from kcontroller_chaos.runner.choices import chosen_selectors, chosen_strategy
@@ -21,7 +21,7 @@ def named_in(campaign: Campaign, selectors: Mapping[str, Choice], assignment: Ch
 
     The content of a built-in or shrunk campaign does not count, because the user did not write it.
     """
-    is_own_file = not campaign.file.startswith(PREFIX) and not is_shrunk(campaign.text)
+    is_own_file = not campaign.file.startswith(PREFIX) and not campaign.is_shrunk
     found: list[_Entry] = []
     for variant in (campaign, *campaign.alternatives) if is_own_file else (campaign,):
         found += _plugins(variant, selectors, assignment, is_own_file=is_own_file)

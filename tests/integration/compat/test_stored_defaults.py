@@ -12,6 +12,7 @@ from kcontroller_chaos.history import former, read_history
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun, StoredSchedule, regression, run, shrink
 from kcontroller_chaos.search.compared_variants import with_schedule_of
 from pytest_kcontroller.errors import UsageError
+from tests.tools.campaign_texts import shrunk_text
 from tests.tools.stored_runs import unpacked
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
@@ -33,7 +34,6 @@ LATER = {
 """Another value than the former one for each key."""
 STATED_OTHERWISE = ("count", "layout_configs", "probe", "skip_unread_nodes", "spread_s")
 """A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
-SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 KILL = """
 campaign = { name = "kill", duration_s = 6 }
 topics = [{ name = "orders", partitions = 3, replication_factor = 3 }]
@@ -133,17 +133,17 @@ def test_only_stored_data_has_the_former_defaults():
     assert values_in(new) == LATER
     assert values_in(with_schedule_of(new.load_campaign(), new)) == LATER, "a variant of `compare` is new"
     assert values_in(replace(new, schedule=StoredSchedule(1, ()))) == former.DEFAULTS
-    assert values_in(replace(new, campaign=SHRUNK + KILL)) == former.DEFAULTS
+    assert values_in(replace(new, campaign=shrunk_text(KILL))) == former.DEFAULTS
 
 
 def test_a_stated_key_wins():
-    spec = RunSpec(campaign=f"{SHRUNK}{KILL}cluster = {{ session_timeout_ms = 700 }}")
+    spec = RunSpec(campaign=shrunk_text(KILL + "cluster = { session_timeout_ms = 700 }"))
     assert values_in(spec) == former.DEFAULTS | {"session_timeout_ms": 700}
 
 
 def test_new_data_keeps_its_defaults_when_they_change_again(tmp_path, monkeypatch):
     found = result(RunSpec(campaign=KILL, backend="sim", mutant="KAFKA-3143", out=tmp_path))
-    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", lambda gate: {})
+    monkeypatch.setattr("kcontroller_chaos.campaign.file.current_defaults", lambda gate: former.DEFAULTS)
     assert values_in(StoredRun.load(found.directory).spec) == LATER
     shrunk = shrink(found.directory, out=tmp_path, executor=InProcessExecutor())
     for spec in (regression.spec_in(shrunk.test), RunSpec(campaign=shrunk.exported.campaign)):
@@ -206,7 +206,7 @@ def test_a_misspelt_rule_cannot_make_an_old_run_look_fixed(pytester):
 def test_a_cut_in_a_shrunk_campaign_resets_unless_it_states_otherwise():
     """Before 0.4.0, every cut did."""
     cut = KILL.replace('"kill", target', '"partition", target')
-    texts = (SHRUNK + cut, SHRUNK + cut.replace("at_s", "reset = false, at_s"), cut)
+    texts = (shrunk_text(cut), shrunk_text(cut.replace("at_s", "reset = false, at_s")), cut)
     assert [RunSpec(campaign=text).load_campaign().faults[0].fault.reset for text in texts] == [True, False, False]
 
 

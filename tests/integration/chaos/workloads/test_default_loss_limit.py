@@ -19,6 +19,7 @@ from kcontroller_chaos.search import (
 )
 from kcontroller_chaos.search.spec import with_stated_limits_only
 from pytest_kcontroller.errors import UsageError
+from tests.tools.campaign_texts import shrunk_text
 
 pytestmark = pytest.mark.simulated
 
@@ -30,7 +31,6 @@ cluster = {{ nodes = 2, session_timeout_ms = 1000 }}
 topics = [{{ name = "orders", replicas = [[1]] }}]
 faults = [{{ kind = "disk_wipe", target = "node:1", at_s = 1 }}]
 {PRODUCER}"""
-SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 EXPECTED = 'expected = [{ invariant = "%s", reason = "accepted", until = 2999-01-01 }]\n'
 
 
@@ -88,7 +88,7 @@ def test_a_stated_limit_allows_the_loss_in_a_replay_too(value, stored, tmp_path)
 @pytest.mark.parametrize(
     "spec",
     [
-        spec_of(SHRUNK + WIPE),
+        spec_of(shrunk_text(WIPE)),
         spec_of(WIPE, schedule=StoredSchedule(1, ())),
         spec_of(WIPE, thresholds={LIMIT: math.inf}),
     ],

@@ -4,6 +4,7 @@ import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from kcontroller_chaos.search.describe import summary_line
+from tests.tools.campaign_texts import shrunk_text
 
 pytestmark = pytest.mark.simulated
 
@@ -15,15 +16,16 @@ topics = [{{ name = "orders", replicas = [{replicas}] }}]
 workload = [{{ kind = "produce", request_timeout_s = 3, rate = 4, ready_s = 30, {producer} }}]
 faults = [{{ {fault}, target = "node:1", at_s = 0, spread_s = 0, duration_s = {duration_s} }}]
 """
-SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 ISOLATION = 'kind = "partition", mode = "all"'
 PAUSE = 'kind = "pause"'
 KILL = 'kind = "kill"'
 
 
-def run(fault, duration_s, *, producer="idempotent = true", replicas=(1, 2, 0), heading=""):
+def run(fault, duration_s, *, producer="idempotent = true", replicas=(1, 2, 0), shrunk=False):
     text = GATE.format(fault=fault, duration_s=duration_s, producer=producer, replicas=list(replicas))
-    (summary,) = InProcessExecutor().run([RunSpec(campaign=heading + text, backend="sim", keep=False)])
+    if shrunk:
+        text = shrunk_text(text)
+    (summary,) = InProcessExecutor().run([RunSpec(campaign=text, backend="sim", keep=False)])
     return summary
 
 
@@ -33,7 +35,7 @@ def run(fault, duration_s, *, producer="idempotent = true", replicas=(1, 2, 0), 
         pytest.param(ISOLATION, {}, 6, "violated", id="isolated"),
         pytest.param(ISOLATION, {"producer": "idempotent = false"}, 6, "violated", id="not idempotent"),
         pytest.param(ISOLATION, {"producer": "retry_same_leader = false"}, 3, "held", id="turned off"),
-        pytest.param(ISOLATION, {"heading": SHRUNK}, 3, "held", id="old shrunk file"),
+        pytest.param(ISOLATION, {"shrunk": True}, 3, "held", id="old shrunk file"),
         pytest.param(PAUSE, {}, 3, "held", id="silent"),
     ],
 )

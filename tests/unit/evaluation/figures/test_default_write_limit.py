@@ -9,6 +9,7 @@ from kcontroller_chaos.campaign.defaults import as_new_file
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.search import RunSpec, StoredSchedule
 from kcontroller_chaos.search.spec import with_stated_limits_only
+from tests.tools.campaign_texts import shrunk_text
 from tests.tools.histories.service_runs import CAMPAIGN, Service
 
 LIMIT = "max_writes_lost"
@@ -18,7 +19,6 @@ kind = "command"
 command = "true"
 final_command = "true"
 """
-SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow.\n"
 NEW = RunSpec(campaign=SERVICE)
 STORED = replace(NEW, schedule=StoredSchedule(1, ()))
 
@@ -68,7 +68,7 @@ def test_the_default_can_be_a_known_failure():
     "spec",
     [
         STORED,
-        RunSpec(campaign=SHRUNK + SERVICE),
+        RunSpec(campaign=shrunk_text(SERVICE)),
         replace(STORED, defaults={"default_loss_limit": False}),
         RunSpec(campaign=as_new_file(SERVICE.encode(), Path("c.toml"), {"default_loss_limit": False}).decode()),
         with_stated_limits_only(NEW),
@@ -79,7 +79,9 @@ def test_the_default_is_off(spec):
     assert limits_of(spec) == []
 
 
-@pytest.mark.parametrize(("spec", "skips"), [(NEW, False), (STORED, True), (RunSpec(campaign=SHRUNK + SERVICE), True)])
+@pytest.mark.parametrize(
+    ("spec", "skips"), [(NEW, False), (STORED, True), (RunSpec(campaign=shrunk_text(SERVICE)), True)]
+)
 def test_only_stored_data_skips_an_unread_node(spec, skips):
     (client,) = spec.load_campaign().client_workloads
     assert client.workload.skip_unread_nodes == skips

@@ -16,6 +16,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredSchedule
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
+from tests.tools.campaign_texts import SHRUNK_COMMENT, shrunk_text
 from tests.tools.stored_runs import sample_of
 
 CATALOGUE = load_catalogue()
@@ -24,7 +25,6 @@ campaign = { name = "old", duration_s = 6 }
 topics = [{ name = "orders", partitions = 3, replication_factor = 3 }]
 """
 KILL = 'faults = [{ kind = "kill", target = "controller", at_s = 1, duration_s = 4 }]\n'
-SHRUNK = "# old seed 1, minimised by `kcontroller shrink`. It violates epochs-grow."
 OWNER = 'invariants = [{ kind = "one_owner", path = "/controller" }]\n'
 
 
@@ -50,7 +50,7 @@ def as_regression_test(text):
 
 
 def as_shrunk(text):
-    return RunSpec(campaign=SHRUNK + CAMPAIGN + text).load_campaign()
+    return RunSpec(campaign=shrunk_text(CAMPAIGN + text)).load_campaign()
 
 
 def as_new(text):
@@ -139,11 +139,12 @@ def test_a_stored_known_failure_of_kill_covers_the_mode_that_the_campaign_uses(l
     assert [kind for known in campaign.expected for kind in known.faults] == covered
 
 
-@stored_forms
+@pytest.mark.parametrize("schedule", [StoredSchedule(1, ()), None], ids=["regression test", "shrunk"])
 @pytest.mark.parametrize("text", ["faults = 3", "generator = 3", "generator = { faults = 3 }", "expected = [{}]"])
-def test_a_damaged_stored_campaign_gets_the_error_of_its_reader(load, text):
+def test_a_damaged_stored_campaign_gets_the_error_of_its_reader(schedule, text):
+    text = f"{SHRUNK_COMMENT}{CAMPAIGN}thresholds = {{ faults_applied = 0 }}\n{text}"
     with pytest.raises(UsageError, match=r"campaign\.toml:\d"):
-        load(text)
+        RunSpec(campaign=text, schedule=schedule).load_campaign()
 
 
 @stored_forms
