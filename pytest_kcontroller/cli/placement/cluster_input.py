@@ -17,6 +17,7 @@ from pytest_kcontroller.planner.live_brokers import LiveBrokers, find_in_sync
 from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 
 _MAX_NAMED = 5
+_USUAL_REPLICAS = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,28 +88,43 @@ def _check_no_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:
     if layout.moving:
         what = f"shows reassignments in progress: {abridge(layout.moving, limit=_MAX_NAMED)}"
         raise UsageError(what, where=str(path), hint="wait until they are complete or cancel them, and export again")
-    if layout.from_kcat and (suspects := list(_find_unmarked_moves(layout, live))):
+    if layout.states and (suspects := list(_find_unmarked_moves(layout, live))):
         what = (
-            "these partitions have a live replica out of sync, and may have extra replicas, so they seem to be moving: "
+            "these partitions have a replica out of sync, and may have extra replicas, so they seem to be moving: "
             f"{abridge(suspects, limit=_MAX_NAMED)}"
         )
-        hint = "wait and export again, or use the output of kafka-topics --describe, which marks each reassignment"
+        if layout.from_kcat:
+            remedy = "if they are not moving, use the output of kafka-topics --describe"
+        else:
+            remedy = "if that replica's broker is down, pass the output of kafka-broker-api-versions as --racks"
+        hint = f"wait and export again; {remedy}"
         raise UsageError(what, where=str(path), hint=hint)
 
 
 def _find_unmarked_moves(layout: Layout, live: LiveBrokers) -> Iterator[str]:
-    """Only a partition without a live lagging replica shows the replication factor, because the others may be moving."""
+    """Only a partition without a live lagging replica shows the replication factor, because the others may be moving.
+
+    If a topic has none, kcat's output tells nothing. kafka-topics usually marks moves, so its counts are believed unless
+    they are unusually high.
+    """
 
     def lags(topic: str, number: int) -> bool:
         replicas = layout.topics[topic][number]
         isr = layout.states[topic, number].isr
         return bool({*replicas}.difference(isr, live.down(replicas)))
 
+    lagging = {partition for partition in layout.states if lags(*partition)}
+    settled: dict[str, list[int]] = {}
+    for topic, number in layout.states.keys() - lagging:
+        settled.setdefault(topic, []).append(len(layout.topics[topic][number]))
+    believed = 0 if layout.from_kcat else max([_USUAL_REPLICAS, *map(max, settled.values())])
+
     for topic, partitions in layout.topics.items():
-        lagging = {number for number in range(len(partitions)) if lags(topic, number)}
-        settled = [replicas for number, replicas in enumerate(partitions) if number not in lagging]
-        fewest = min(map(len, settled), default=0)
-        yield from (f"{topic}-{number}" for number in sorted(lagging) if len(partitions[number]) > fewest)
+        counts = list(map(len, partitions))
+        fewest = min(settled.get(topic) or [believed, *counts])
+        for number, count in enumerate(counts):
+            if count > fewest and (topic, number) in lagging:
+                yield f"{topic}-{number}"
 
 
 def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:

@@ -227,6 +227,27 @@ def test_kcat_shows_a_move_of_all_partitions_of_a_topic(capsys, partitions, repl
     assert ("seem to be moving: moved-0" in text) == bool(status)
 
 
+@pytest.mark.parametrize(
+    ("states", "status"),
+    [
+        pytest.param([("1,2,3", "1,2,3"), ("4,5,2,3,1", "2,3,1")], 2, id="one moves"),
+        pytest.param([("4,5,1,2,3", "1,2,3"), ("4,5,2,3,1", "2,3,1")], 2, id="all move"),
+        pytest.param([("1,2,3", "1,2"), ("2,3,1", "2,1")], 0, id="a broker is down"),
+        pytest.param([("1,2,3", "1,2,3"), ("2,3,1,4", "2,3,1,4")], 0, id="more replicas in sync"),
+    ],
+)
+def test_kafka_topics_may_show_a_move_without_marking_it(capsys, states, status):
+    lines = ["Topic: orders\tPartitionCount: 2\tReplicationFactor: 3\tConfigs: "]
+    for number, (replicas, isr) in enumerate(states):
+        lines.append(f"\tTopic: orders\tPartition: {number}\tLeader: {isr[0]}\tReplicas: {replicas}\tIsr: {isr}")
+    Path("topics.txt").write_text("\n".join(lines))
+    drain = ["--assignment", "fewest-moves", "--brokers", "1,2,4,5", *TYPED_RACKS, "--racks", "5=b"]
+
+    text = summary(capsys, "topics.txt", *drain, status=status)
+
+    assert ("seem to be moving" in text) == bool(status)
+
+
 @pytest.mark.parametrize("status", [0, 1])
 def test_the_execute_command_keeps_kafkas_status_and_shows_its_error(capsys, status):
     export()
