@@ -36,6 +36,22 @@ def test_the_default_seeds_find_the_long_outage_of_a_cut_follower(at_s):
     assert "violated" in verdicts(GATE % (40, CUT_FOLLOWER % at_s))
 
 
+RACKS = """
+campaign = { name = "rack", duration_s = 135 }
+cluster = { nodes = 6, racks = { 0 = "a", 1 = "a", 2 = "b", 3 = "b", 4 = "c", 5 = "c" } }
+thresholds = { max_longest_outage_s = 70 }
+topics = [{ name = "orders", replicas = [%s] }]
+workload = [{ kind = "produce", idempotent = true, rate = 0.5, ready_s = 30 }]
+faults = [{ kind = "partition", mode = "all", target = "rack:%s", at_s = 0, duration_s = 130 }]
+"""
+
+
+@pytest.mark.parametrize(("replicas", "rack"), [([2, 4, 0], "b"), ([4, 2, 0], "c")])
+def test_the_outage_of_an_isolated_rack_does_not_depend_on_its_broker_ids(replicas, rack):
+    (run,) = InProcessExecutor().run([RunSpec(campaign=RACKS % (replicas, rack), backend="sim", keep=False)])
+    assert run.details["figures"]["longest_outage_s"] == pytest.approx(60, abs=3)
+
+
 def test_thresholds_of_a_spec_make_a_gate_too():
     text = (GATE % (10, PAUSED_LEADER)).replace("thresholds = { max_longest_outage_s = 10 }", "")
     campaign = RunSpec(campaign=text, thresholds={"max_longest_outage_s": 10}).load_campaign()
