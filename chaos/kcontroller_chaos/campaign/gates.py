@@ -1,18 +1,100 @@
-"""Rejects faults that would give a gate another outage than its file suggests."""
+"""Rejects a gate in which a default, or a fault's own probe, would decide the outage."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import math
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
+from kcontroller_chaos import effects
+from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.specs import FaultSpec
-from kcontroller_chaos.campaign.tables import InvalidEntryError
+from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
+from kcontroller_chaos.catalogue.kind import Kind
+from kcontroller_chaos.catalogue.limits import OUTAGE_LIMITS
+from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._links import CutFault
+from kcontroller_chaos.faults._replacing import effects_of
 from kcontroller_chaos.faults.latency import LatencyClient
 
+_CONTROL = "control"
+_NOTICED_MODES = ("all", "client", "data", "zookeeper")
+"""The modes to suggest, best first."""
+_MARGIN_S = 20
+"""A suggested fault lasts this much longer than the limit."""
 
-def check_gate_faults(faults: Sequence[FaultSpec]) -> None:
-    """Raises InvalidEntryError."""
-    for index, spec in enumerate(faults):
+
+class _Omission(NamedTuple):
+    key: str
+    consequence: str
+    line: str
+    """An example of what to write."""
+
+
+def check_gate(campaign: Campaign, document: Mapping[str, Any]) -> None:
+    """Raises InvalidEntryError. `document` is the campaign as its file states it, without defaults."""
+    for index, (spec, table) in enumerate(zip(campaign.faults, document.get("faults", ()), strict=True)):
+        _reject("faults", index, list(_omitted_in_fault(campaign, spec.fault, table)))
         _check_duration(index, spec)
+    if "generator" in document:
+        _reject("generator", 0, list(_omitted_in_generator(campaign, document["generator"])))
+
+
+def _reject(section: str, index: int, omissions: list[_Omission]) -> None:
+    if omissions:
+        what = "a gate must state what decides its result: " + "; ".join(omission.consequence for omission in omissions)
+        lines = ", and ".join(f"`{omission.line}`" for omission in omissions)
+        raise InvalidEntryError(section, index, omissions[0].key, what, f"write, for example, {lines}")
+
+
+def _omitted_in_fault(campaign: Campaign, fault: Fault, table: Row) -> Iterator[_Omission]:
+    if "target" not in table and not (fault.on_zookeeper or fault.targets_controller_only):
+        topic = campaign.topics[0].name if campaign.topics else "TOPIC"
+        consequence = f"without `target`, {fault.kind} hits the controller, which may have no replica"
+        yield _Omission("target", consequence, f'target = "leader-of:{topic}-0"')
+    if fault.mode == _CONTROL and "mode" not in table:
+        mode = _noticed_mode(campaign.catalogue.kind(fault.kind))
+        yield _Omission("mode", _describe_default_mode(fault.kind), f'mode = "{mode}"')
+    if _silences(fault) and "duration_s" not in table and "until" not in table:
+        consequence = f"without `duration_s` or `until`, {fault.kind} ends once it is observed, and so does its outage"
+        yield _Omission("duration_s", consequence, f"duration_s = {_suggested_s(campaign)}")
+
+
+def _omitted_in_generator(campaign: Campaign, table: Row) -> Iterator[_Omission]:
+    catalogue = campaign.catalogue
+    names = table["faults"]
+    without_mode = [name for name in names if ":" not in name and catalogue.named(name).mode == _CONTROL]
+    if without_mode:
+        stated = [f"{name}:{_noticed_mode(catalogue.kind(name))}" if name in without_mode else name for name in names]
+        listed = ", ".join(f'"{name}"' for name in stated)
+        yield _Omission("faults", _describe_default_mode(without_mode[0]), f"faults = [{listed}]")
+    silencing = [name for name in names if _silences(catalogue.named(name)())]
+    if silencing and "lasting_s" not in table:
+        least_s = _suggested_s(campaign)
+        consequence = f"without `lasting_s`, {silencing[0]} ends within seconds, and so does its outage"
+        yield _Omission("lasting_s", consequence, f"lasting_s = [{least_s}, {least_s + _MARGIN_S}]")
+
+
+def _silences(fault: Fault) -> bool:
+    """Whether the node runs on without responding. Healing that early hides what a failover costs the clients."""
+    declared = effects_of(fault) or ()
+    return isinstance(fault, CutFault) or any(
+        isinstance(effect, effects.Pause | effects.LinkCut) for effect in declared
+    )
+
+
+def _describe_default_mode(kind: str) -> str:
+    return f"without a mode, {kind} affects only the controller's requests, which clients do not notice"
+
+
+def _noticed_mode(kind: Kind) -> str:
+    modes = {fault_class.mode for fault_class in kind.classes}
+    return next((mode for mode in _NOTICED_MODES if mode in modes), _CONTROL)
+
+
+def _suggested_s(campaign: Campaign) -> int:
+    limits_s = [getattr(campaign.thresholds, limit.name) for limit in campaign.limits if limit.name in OUTAGE_LIMITS]
+    return math.ceil(min([*limits_s, campaign.duration_s])) + _MARGIN_S
 
 
 def _check_duration(index: int, spec: FaultSpec) -> None:

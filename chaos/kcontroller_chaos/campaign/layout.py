@@ -26,9 +26,7 @@ from pytest_kcontroller.model import file_kinds
 
 FORMATS = "use the output of `kafka-topics.sh --describe` or `kcat -L`, or JSON of `kafka-reassign-partitions.sh`"
 ALL_OR_NONE = "list all partitions of a topic, or none"
-MIXED = (
-    "replica counts differ within these topics (output of --zookeeper or kcat does not mark reassignments in progress)"
-)
+MIXED = "replica counts differ within these topics (an export need not mark reassignments in progress)"
 _FOR_PLANS = {
     OFFLINE: "these partitions have offline replicas or no leader",
     SHRUNK: "these partitions have replicas out of sync, which Kafka does not elect",

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import REQUIRED, Key
+from kcontroller_chaos.effects import encode_effect
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._replacing import effects_of
 from kcontroller_chaos.faults._zookeeper import FOLLOWER, RoleFault
 from kcontroller_chaos.faults.graceful_stop import GracefulStop
 from kcontroller_chaos.faults.kill import Kill
@@ -18,6 +20,9 @@ from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.runtime.loading import load_with_timeout
 
+_EFFECTS_HINT = (
+    "let its method declared_effects(self) return a list of kcontroller_chaos.effects, such as [Pause()], or []"
+)
 DAY_S = 86_400
 ZOOKEEPER = "zookeeper"
 """The target of faults on ZooKeeper's servers."""
@@ -197,3 +202,18 @@ def check_placement(fault: Fault, at: Placement) -> KeyProblem | None:
         case (str(key), str(what), str(hint)):
             return key, what, hint
     return "kind", f"check_placement() of {fault.kind} returned {safe_repr(result)}, not (key, message, hint)", ""
+
+
+def check_effects(fault: Fault) -> tuple[str, str] | None:
+    """Returns a message and a hint unless the fault declares its effects, which may be plugin code."""
+    try:
+        declared = load_with_timeout(type(fault).__module__, lambda: effects_of(fault))
+        for effect in declared or ():
+            encode_effect(effect)
+    except INTERRUPTS:
+        raise
+    except BaseException as error:  # noqa: BLE001 - a plugin's fault may raise anything
+        return f"declared_effects() of {fault.kind} failed: {safe_repr(error)}", _EFFECTS_HINT
+    if declared is None:
+        return f"the fault {fault.kind} declares no effects, so no deadline could be checked during it", _EFFECTS_HINT
+    return None

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import cache
 
+from kcontroller_chaos.effects import Effect
 from kcontroller_chaos.faults import Fault, kcontroller_faults
 from pytest_kcontroller.plugin.precedence import is_builtin
 
@@ -14,9 +16,11 @@ def replaces_builtin(fault: type[Fault]) -> bool:
     return not _extends_builtin(fault) and any(builtin.kind == fault.kind for builtin in kcontroller_faults())
 
 
-def inherits_foreign_effects(fault: type[Fault]) -> bool:
-    """Whether a plugin's own kind of fault only inherits the effects of a built-in one. It may well have others."""
-    return is_builtin(fault.declared_effects.__module__) and not _extends_builtin(fault)
+def effects_of(fault: Fault) -> Sequence[Effect] | None:
+    """Returns None for a plugin's own kind that only inherits a built-in declaration. It may well have other effects."""
+    if is_builtin(fault.declared_effects.__module__) and not _extends_builtin(type(fault)):
+        return None
+    return fault.declared_effects()
 
 
 def _extends_builtin(fault: type[Fault]) -> bool:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 from dataclasses import replace
 from pathlib import Path
 
-from kcontroller_chaos.campaign.defaults import as_new_file
+from kcontroller_chaos.campaign.defaults import as_new_file, copy_name
 from kcontroller_chaos.runner.provenance import tracked_path
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.summary import Summary
@@ -43,7 +42,7 @@ def _copy(failure: Failure, new: Location, out: Location) -> str | None:
         content = as_new_file((run / "campaign.toml").read_bytes(), Path("campaign.toml"), recorded)
     except (UsageError, ValueError):
         return None
-    name = f"{CAMPAIGNS}/{hashlib.sha256(content).hexdigest()[:10]}.toml"
+    name = f"{CAMPAIGNS}/{copy_name(content)}"
     (new / name).write_bytes(content)
     return f"{_folder(out)}/{name}"
 

@@ -313,6 +313,9 @@ class Scripted(Fault):
     kind = "scripted"
     action: str = "none"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         print("printed by the fault")
         with open("pids", "a") as pids:

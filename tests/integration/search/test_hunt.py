@@ -56,6 +56,9 @@ class Broken(Fault):
     def generate_random(cls, draw):
         raise ZeroDivisionError("of mine")
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         print("my last words", flush=True)
         os._exit(7)
@@ -138,6 +141,9 @@ COUNTER = Path(__file__).with_suffix(".played")
 class Otherwise(Fault):
     kind = "otherwise"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         with COUNTER.open("a") as counter:
             counter.write("x")
@@ -185,6 +191,9 @@ COUNTER = Path(__file__).with_suffix(".played")
 @dataclass(frozen=True, kw_only=True)
 class Blocks(Fault):
     kind = "blocks"
+
+    def declared_effects(self):
+        return []
 
     async def inject(self, on):
         with COUNTER.open("a") as counter:

@@ -38,6 +38,9 @@ from pytest_kcontroller.hookspecs import hookimpl
 class Probe(Fault):
     kind = "probe"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         print(os.getpid(), os.environ.get("PROBE"))
         if os.environ.get("PROBE") == "exit":

@@ -118,6 +118,9 @@ from pytest_kcontroller.hookspecs import hookimpl
 class Odd(Fault):
     kind = "odd"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         pass
 

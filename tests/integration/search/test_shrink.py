@@ -169,6 +169,9 @@ COUNTER = Path(__file__).with_suffix(".count")
 class Fading(Fault):
     kind = "fading"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         with COUNTER.open("a") as counter:
             counter.write("x")

@@ -37,6 +37,9 @@ class Hangs(OfflineSelector):
 class Hang(Fault):
     kind = "hang"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         hang()
 

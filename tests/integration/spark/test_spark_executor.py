@@ -48,6 +48,9 @@ from pytest_kcontroller.hookspecs import hookimpl
 class Probe(Fault):
     kind = "probe"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         print(WORD, files("kct_sent").joinpath("data.txt").read_text(), os.environ.get("KC_TIMEOUT_SCALE"), __file__)
         if os.environ.get("PROBE") == "exit":

@@ -41,6 +41,9 @@ class Flood(Fault):
     depth_m: float = parameter(1.5, "how deep", unit="m", least=0.1, most=10)
     where: str = parameter("cellar", "which room", choices=("cellar", "roof"))
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         pass
 

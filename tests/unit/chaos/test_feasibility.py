@@ -16,6 +16,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, compare
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller import cli
 from pytest_kcontroller.errors import UsageError
+from tests.tools.campaign_texts import shrunk_text
 
 CATALOGUE = load_catalogue(installed=False)
 HEAD = '[campaign]\nname = "c"\nduration_s = 8\n'
@@ -39,14 +40,11 @@ def expected(invariant, faults="[]"):
     return f'[[expected]]\ninvariant = "{invariant}"\nfaults = {faults}\nreason = "x"\nuntil = 2999-01-01\n'
 
 
-SHRUNK = "# c seed 1, minimised by `kcontroller shrink`.\n"
-
-
 def assert_border(noted, effective, place):
     if place.endswith(("workload.topic", "workload.partition")):
         with pytest.raises(UsageError, match=rf"c.toml:\d+: `{re.escape(place)}`"):
             load(noted)
-        assert parse_campaign((SHRUNK + HEAD + noted).encode(), Path("c.toml"), CATALOGUE).notes
+        assert parse_campaign(shrunk_text(HEAD + noted).encode(), Path("c.toml"), CATALOGUE).notes
     else:
         assert_noted(noted, place)
     assert load(effective).notes == ()
@@ -65,7 +63,7 @@ def assert_needs_client(rejected, accepted, place):
         load(rejected)
     assert load(accepted).notes == ()
     assert load(rejected, stored=True).notes == ()
-    (note,) = parse_campaign((SHRUNK + HEAD + rejected).encode(), Path("c.toml"), CATALOGUE).notes
+    (note,) = parse_campaign(shrunk_text(HEAD + rejected).encode(), Path("c.toml"), CATALOGUE).notes
     assert raised.value.what in note
     assert "line 1 marks this file as shrunk" in note
 
@@ -252,7 +250,7 @@ def test_all_generated_actions_are_possible_together():
 
 
 def test_a_shrunk_campaign_names_its_exemption_only_where_it_applied():
-    text = SHRUNK + HEAD + expected("epochs-grow", '["kill"]')
+    text = shrunk_text(HEAD + expected("epochs-grow", '["kill"]'))
     (note,) = parse_campaign(text.encode(), Path("c.toml"), CATALOGUE).notes
     assert note.endswith("the entry never matches -> remove the entry")
 
@@ -282,6 +280,7 @@ from pytest_kcontroller.hookspecs import hookimpl
 class Tool(Pause):
     "Runs a user's code."
     kind = "tool"
+    def declared_effects(self): return super().declared_effects()
 
 @hookimpl
 def kcontroller_faults():
@@ -302,7 +301,7 @@ BASELINE = HEAD + "[thresholds]\nmax_recovery_ms = 1\nfaults_applied = 0\noperat
 
 
 def test_a_run_has_the_notes_and_no_idle_limit_holds():
-    text = SHRUNK + BASELINE + "max_leaderless_partition_s = 1\nmax_records_lost = 0\n"
+    text = shrunk_text(BASELINE + "max_leaderless_partition_s = 1\nmax_records_lost = 0\n")
     spec = RunSpec(campaign=text, backend="sim", keep=False)
     (summary,) = InProcessExecutor().run([spec])
     assert summary.exit_code == 0
@@ -312,7 +311,8 @@ def test_a_run_has_the_notes_and_no_idle_limit_holds():
 
 @pytest.mark.slow
 def test_a_compared_variant_keeps_the_exemption_and_the_lines_of_the_file():
-    spec = RunSpec(campaign=SHRUNK + "\n" * 9 + BASELINE + "max_records_lost = 0\n", backend="sim")
+    text = shrunk_text(BASELINE + "max_records_lost = 0\n")
+    spec = RunSpec(campaign=text.replace("\n", "\n" * 9, 1), backend="sim")
     comparison = compare(spec, {}, {"config.min.insync.replicas": 2}, [1], executor=InProcessExecutor())
     notes = tuple(note for note in comparison.notes if note.startswith(spec.file))
     assert notes == tuple(spec.load_campaign().ineffective)
@@ -332,7 +332,7 @@ def test_a_hunt_without_failures_prints_the_notes(tmp_path, monkeypatch, capsys)
 def test_an_action_that_needs_its_topic_is_rejected_without_it():
     required = {"reassign": "replicas = [0]", "set_config": 'setting = "retention.ms"\nvalue = "5"'}
     kinds = [kind for kind, declared in ACTIONS.items() if declared.needs_topic]
-    text = SHRUNK + HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds)
+    text = shrunk_text(HEAD + "".join(action(kind, more=required.get(kind, "")) for kind in kinds))
     (summary,) = InProcessExecutor().run([RunSpec(campaign=text, backend="sim", keep=False)])
     assert [one["status"] for one in summary.details["operations"]] == ["fail"] * len(kinds)
 

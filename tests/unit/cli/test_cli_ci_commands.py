@@ -22,6 +22,9 @@ class Raises(Pause):
     "Raises an exception."
     kind = "raises"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, *arguments):
         print("::error::MARKER")
         raise RuntimeError("first\\n::error::MARKER")

@@ -42,6 +42,7 @@ class Flood(Fault):
     def check_placement(self, placement): at("check_placement")
     @classmethod
     def generate_random(cls, draw): return at("generate_random") or cls()
+    def declared_effects(self): return []
     async def inject(self, on): pass
     async def observe(self, on): pass
 

@@ -43,6 +43,7 @@ class Template(Strategy):
 @dataclass(frozen=True, kw_only=True)
 class Nap(Fault):
     kind = "nap"
+    def declared_effects(self): return []
     async def inject(self, on): pass
     async def observe(self, on): pass
 

@@ -23,6 +23,9 @@ from pytest_kcontroller.hookspecs import hookimpl
 class Odd(Fault):
     kind = "odd"
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         {inject}
 
@@ -64,7 +67,7 @@ HANG = """
 @pytest.mark.parametrize(
     ("name", "steps", "part", "why"),
     [
-        ("kct_inject", {"inject": "raise ValueError('wet')"}, "injected", "raised ValueError: wet (kct_inject.py:11)"),
+        ("kct_inject", {"inject": "raise ValueError('wet')"}, "injected", "raised ValueError: wet (kct_inject.py:14)"),
         ("kct_leaves", {"inject": "raise SystemExit(3)"}, "injected", "inject() raised SystemExit: 3"),
         ("kct_own_timeout", {"inject": "raise TimeoutError"}, "injected", "inject() raised TimeoutError"),
         ("kct_cancel", {"inject": "import asyncio; raise asyncio.CancelledError"}, "injected", "raised CancelledError"),
@@ -72,7 +75,7 @@ HANG = """
         ("kct_ended", {"observe": "import asyncio; raise asyncio.CancelledError"}, "observed", "raised CancelledError"),
         ("kct_stops", {"heal": "import asyncio; raise asyncio.CancelledError"}, "healed", "raised CancelledError"),
         ("kct_ctrl_c", {"inject": "raise KeyboardInterrupt"}, "injected", "inject() raised KeyboardInterrupt (kct_ctrl_c"),
-        ("kct_left", {"observe": "raise GeneratorExit"}, "observed", "observe() raised GeneratorExit (kct_left.py:14)"),
+        ("kct_left", {"observe": "raise GeneratorExit"}, "observed", "observe() raised GeneratorExit (kct_left.py:17)"),
         ("kct_none", {"observe": "return None"}, "observed", "returned None, not a dict of evidence"),
         ("kct_json", {"observe": "return {'a': object()}"}, "observed", "is not JSON serializable"),
         ("kct_nan", {"observe": "return {'a': float('nan')}"}, "observed", "are not JSON compliant"),
@@ -169,5 +172,5 @@ def test_hanging_fault_on_real_nodes_is_aborted_and_healed(tmp_path: Path, monke
     assert main([*run, "--plugin", "kct_hangs"]) == 6
     (path,) = tmp_path.glob("runs/odd/*/verdicts.json")
     why = json.loads(path.read_text())["parts"]["observed"]["detail"]
-    assert "observe() blocked the event loop and was aborted (kct_hangs.py:14)" in why
+    assert "observe() blocked the event loop and was aborted (kct_hangs.py:17)" in why
     assert len(read_history(path.parent / "history").of("fault.healed")) == 1

@@ -9,6 +9,7 @@ import pytest
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun, StoredSchedule
+from tests.tools.campaign_texts import shrunk_text
 from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
@@ -99,7 +100,7 @@ def test_only_a_listed_cut_with_a_duration_is_probed():
     cut = {"kind": "partition", "mode": "all", "at_s": 1}
     tables = [fault("timed", "node:1", duration_s=1, **cut), fault("untimed", "node:1", **cut)]
     spec = spec_of(*tables, table("[generator]", faults=["partition:all"]), duration_s=20)
-    shrunk = replace(spec, campaign=f"# minimised by `kcontroller shrink`\n{spec.campaign}")
+    shrunk = replace(spec, campaign=shrunk_text(spec.campaign))
 
     def probed(spec):
         return [action.id for action in build_schedule(spec.load_campaign(), 1).actions if action.definition.probe]
@@ -214,7 +215,7 @@ def test_the_clients_of_a_gate_outlast_a_late_fault(tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, exhaustive(2), exhaustive(3)])
 def test_the_generated_faults_of_a_gate_do_not_overlap(seed):
-    spec = spec_of(table("[generator]", faults=["kill", "pause"]), GATE, duration_s=40)
+    spec = spec_of(table("[generator]", faults=["kill", "pause"], lasting_s=[1, 3]), GATE, duration_s=40)
 
     ran = sorted(periods(replace(spec, seed=seed)).values())
 

@@ -65,6 +65,9 @@ class Ripple(Fault):
     kind = "ripple"
     spread_s: str = parameter("near", "how far")
 
+    def declared_effects(self):
+        return []
+
     async def inject(self, on):
         pass
 
