@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import filterfalse
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli.output.failures import print_note
@@ -27,8 +28,11 @@ _HOW_TO_USE = {
 }
 
 
-def note_unused_in_runs(specs: Sequence[RunSpec]) -> None:
-    """Prints the notes for a command's campaigns or variants, which all have the same plugins."""
+def note_unused_in_runs(specs: Sequence[RunSpec], *, judges_usage: bool = True) -> None:
+    """Prints the notes for a command's campaigns or variants, which all have the same plugins.
+
+    A command that `judges_usage` fails instead for a module that has only selectors and strategies.
+    """
     if not specs[0].plugins:
         return
     used: set[Offer] = set()
@@ -40,7 +44,10 @@ def note_unused_in_runs(specs: Sequence[RunSpec]) -> None:
     offers = _offers(catalogue.plugins)
     offers |= {("fault", name): kind.plugin for name, kind in catalogue.kinds.items()}
     offers |= {("workload", name): kind.plugin for name, kind in catalogue.workloads.items()}
-    _print_notes(catalogue.plugins, specs[0].plugins, offers, used)
+    modules = specs[0].plugins
+    if judges_usage:
+        modules = tuple(filterfalse(catalogue.plugins.only_choices_of, modules))
+    _print_notes(catalogue.plugins, modules, offers, used)
 
 
 def note_unused_in_cluster(

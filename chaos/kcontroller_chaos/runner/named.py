@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 
 from kcontroller_chaos.campaign.builtin import PREFIX
 from kcontroller_chaos.campaign.file import Campaign
@@ -16,8 +17,10 @@ from pytest_kcontroller.plugin.options import Choice, split_choice
 _Entry = tuple[Kind, Sequence[str]]
 
 
-def named_in(campaign: Campaign, selectors: Mapping[str, Choice], assignment: Choice | None) -> Named | None:
-    """Takes the choices that override the file's. Returns None if the user named nothing.
+def named_in(
+    campaign: Campaign, selectors: Mapping[str, Choice], assignment: Choice | None, modules: Sequence[str]
+) -> Named | None:
+    """Takes the choices that override the file's, and the modules of `--plugin`. Returns None if the user named nothing.
 
     The content of a built-in or shrunk campaign does not count, because the user did not write it.
     """
@@ -27,6 +30,8 @@ def named_in(campaign: Campaign, selectors: Mapping[str, Choice], assignment: Ch
         found += _plugins(variant, selectors, assignment, is_own_file=is_own_file)
     if is_own_file:
         found += _checks(campaign)
+    if not campaign.is_shrunk:
+        found += _needing_choices(campaign, selectors, assignment, modules)
 
     entries = []
     for kind, names in dict.fromkeys(found):
@@ -45,10 +50,40 @@ def _plugins(
     names = {split_choice(choice)[0] for choice in stated if choice}
     if not names:
         return
-    strategy = chosen_strategy(campaign, assignment) or DEFAULT_STRATEGY
-    for event in campaign.catalogue.plugins.chosen(chosen_selectors(campaign, selectors), strategy):
-        if isinstance(event, PluginChosen) and event.plugin in names:
+    for event in _chosen(campaign, selectors, assignment):
+        if event.plugin in names:
             yield "assignment" if event.reason is None else "selector", (event.plugin,)
+
+
+def _chosen(campaign: Campaign, selectors: Mapping[str, Choice], assignment: Choice | None) -> list[PluginChosen]:
+    strategy = chosen_strategy(campaign, assignment) or DEFAULT_STRATEGY
+    events = campaign.catalogue.plugins.chosen(chosen_selectors(campaign, selectors), strategy)
+    return [event for event in events if isinstance(event, PluginChosen)]
+
+
+def _needing_choices(
+    campaign: Campaign, selectors: Mapping[str, Choice], assignment: Choice | None, modules: Sequence[str]
+) -> Iterator[_Entry]:
+    """Leaves out what only another option of `[vary]` chooses, because that depends on the seed."""
+    if not modules and not campaign.thresholds.choices_differed:
+        return
+    here = _chosen(campaign, selectors, assignment)
+    elsewhere = [event for other in campaign.alternatives for event in _chosen(other, selectors, assignment)]
+
+    def is_decided(satisfies: Callable[[PluginChosen], bool]) -> bool:
+        return any(map(satisfies, here)) or not any(map(satisfies, elsewhere))
+
+    plugins = campaign.catalogue.plugins
+    for module in modules:
+        offers = plugins.only_choices_of(module)
+        if offers and is_decided(partial(_is_among, offers)):
+            yield "module", (plugins.name_of(module), *offers)
+    if campaign.thresholds.choices_differed and is_decided(lambda event: event.reason is not None):
+        yield "threshold", ("choices_differed",)
+
+
+def _is_among(names: Sequence[str], event: PluginChosen) -> bool:
+    return event.plugin in names
 
 
 def _checks(campaign: Campaign) -> Iterator[_Entry]:

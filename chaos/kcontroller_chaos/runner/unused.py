@@ -7,9 +7,6 @@ from collections.abc import Iterator
 from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.campaign.file import Campaign
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.plugin.manager import load_plugins
-
-NO_SELECTOR_NOTE = "`choices_differed` has no effect, because no selector is chosen; pass --selector"
 
 
 def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend) -> Iterator[str]:
@@ -22,6 +19,3 @@ def unused_keys(campaign: Campaign, settings: ClusterSettings, backend: Backend)
 
         if warning := peer_proxy_warning():
             yield warning
-
-    if campaign.thresholds.choices_differed and not load_plugins(settings.plugins).chosen_reasons(settings.selectors):
-        yield NO_SELECTOR_NOTE

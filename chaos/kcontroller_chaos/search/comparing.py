@@ -25,7 +25,6 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_chaos.evaluation.usage import Usage
 from kcontroller_chaos.figures import Figure
 from kcontroller_chaos.runner.run import setting_notes
-from kcontroller_chaos.runner.unused import NO_SELECTOR_NOTE
 from kcontroller_chaos.search import describe
 from kcontroller_chaos.search.compared_variants import TIMEOUT_KEY, planning_campaign, variant_spec, with_schedule_of
 from kcontroller_chaos.search.executor import Executor, or_default
@@ -288,9 +287,8 @@ def _setting_notes(base: RunSpec, a: _Variant, b: _Variant) -> Iterator[str]:
     """Yields what has no effect in the variants' settings, and in the options that both replace."""
     with environment(base.env):
         of_a, of_b = (setting_notes(variant.spec.load_campaign(), variant.spec) for variant in (a, b))
-    # `choices_differed` has its effect if one variant has a selector.
-    yield from (note if note in of_b else f"A: {note}" for note in of_a if note != NO_SELECTOR_NOTE or note in of_b)
-    yield from (f"B: {note}" for note in of_b if note not in of_a and note != NO_SELECTOR_NOTE)
+    yield from (note if note in of_b else f"A: {note}" for note in of_a)
+    yield from (f"B: {note}" for note in of_b if note not in of_a)
 
     shared = {f"selectors.{reason}": choice for reason, choice in base.selectors.items()}
     if base.assignment is not None:

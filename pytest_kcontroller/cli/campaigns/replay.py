@@ -78,7 +78,7 @@ def run(args: argparse.Namespace) -> int:
         image = server_options.zookeeper_image(args, backend)
         spec = replace(spec, backend=backend, kafka_release=args.kafka_release, zookeeper_image=image)
         spec.check()
-        note_unused_in_runs([spec])
+        note_unused_in_runs([spec], judges_usage=False)
     batch = Batch(LazySequence(range(min(args.times, sys.maxsize)), lambda _: spec), verbose=args.verbose)
 
     def work() -> int:

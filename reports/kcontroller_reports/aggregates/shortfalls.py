@@ -14,7 +14,7 @@ from pyspark.sql import DataFrame
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.plugin_calls import untested_strategy
-from kcontroller_chaos.evaluation.usage import Kind, Usage, Use, uses_of
+from kcontroller_chaos.evaluation.usage import OF_ALL_CAMPAIGNS, Kind, Usage, Use, uses_of
 from kcontroller_reports.aggregates.figures import aggregate
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.history_facts import run_facts
@@ -60,7 +60,7 @@ _CHECKS = f"""transform(filter(result.invariants, i -> array_contains({_NAMED}, 
 # Counts become 0 or 1, so that the runs form few groups.
 _CALLS = """transform(result.plugin_calls, p -> named_struct(
     'kind', p.kind, 'name', p.name, 'reason', p.reason, 'options', p.options, 'calls', if(p.calls > 0, 1, 0),
-    'rejected', if(p.calls > 0 AND p.rejected = p.calls, 1, 0),
+    'differed', if(p.differed = 0, 0, 1), 'rejected', if(p.calls > 0 AND p.rejected = p.calls, 1, 0),
     'placed_by_default', if(p.placed_by_default > 0, 1, 0)))"""
 _USAGE = f"""to_json(named_struct(
     'named', info.campaign.named, 'invariants', coalesce({_CHECKS}, array()), 'plugin_calls', coalesce({_CALLS}, array())),
@@ -157,7 +157,7 @@ def _uses(group: Alike, *, is_current: bool) -> Iterator[Use]:
     facts = json.loads(group.usage)
     for seed in group.seeds:
         for use in uses_of(group.file, seed, facts["named"], facts):
-            if is_current or (use["is_used"] and use["kind"] in ("selector", "assignment")):
+            if is_current or (use["is_used"] and use["kind"] in OF_ALL_CAMPAIGNS):
                 yield use
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from kcontroller_chaos.evaluation.usage import Usage, uses_of
 from kcontroller_chaos.runner.named import named_in
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, compare
 from pytest_kcontroller.cli import main
-from tests.tools.campaign_texts import HOLDS, SIM
+from tests.tools.campaign_texts import HOLDS, SIM, shrunk_text
 from tests.tools.programs import run_pytest
 
 pytestmark = pytest.mark.simulated
@@ -42,6 +43,24 @@ at_s = 0.2
 duration_s = 1.5
 """
 NEVER_CALLED = "no run called the selector least-loaded"
+NO_SELECTOR = TWO_SEEDS + "[thresholds]\nchoices_differed = 1\n"
+AVOID = """
+from kcontroller_plugins import RankingSelector
+from pytest_kcontroller.hookspecs import hookimpl
+
+class Avoid(RankingSelector):
+    name = "avoid"
+
+    def __init__(self, brokers=()):
+        self.brokers = brokers
+
+    def rank(self, partition, broker):
+        return broker in self.brokers
+
+@hookimpl
+def kcontroller_leader_selectors():
+    return [Avoid]
+"""
 
 
 @pytest.fixture
@@ -63,8 +82,9 @@ def command(tmp_path, monkeypatch, capsys):
         (IDLE_SELECTOR + "[thresholds]\n", "least-loaded", NEVER_CALLED),
         (IDLE_LIMIT, "max_recovery_ms", "no run of c.toml exercised the limit max_recovery_ms (no fault caused"),
         (IDLE_INVARIANT + "[thresholds]\n", "one-owner(/controler)", "no run of c.toml exercised the invariant one-"),
+        (NO_SELECTOR, "choices_differed", "`choices_differed` has no effect, because no run of c.toml chose a"),
     ],
-    ids=["selector", "limit", "invariant"],
+    ids=["selector", "limit", "invariant", "threshold"],
 )
 def test_an_unused_entry_fails_until_the_printed_line_accepts_it(command, text, name, problem):
     line = f'may_be_unused = ["{name}"]'
@@ -96,6 +116,46 @@ def test_only_a_whole_command_fails(command, words, expected):
     assert (status, NEVER_CALLED in output) == (expected, bool(expected))
 
 
+@pytest.mark.parametrize(("last_seed", "expected"), [(19, 0), (20, 4)])
+@pytest.mark.slow
+def test_twenty_seeds_count_as_a_whole_campaign(command, last_seed, expected):
+    assert command(f"{RUN} --seeds 1..{last_seed}", c=IDLE_SELECTOR.replace("1..2", "1..100"))[0] == expected
+
+
+@pytest.fixture
+def avoid(tmp_path, monkeypatch):
+    (tmp_path / "kct_avoid.py").write_text(AVOID)
+    monkeypatch.syspath_prepend(tmp_path)
+    yield "--plugin kct_avoid"
+    sys.modules.pop("kct_avoid", None)
+
+
+def avoiding(brokers):
+    return ELECTS.replace('"least-loaded"', f'{{ name = "avoid", brokers = {brokers} }}')
+
+
+@pytest.mark.parametrize(
+    "words", [RUN, "hunt --max-runs 2", "compare --seeds 1..2 --jobs 1 --b config.min.insync.replicas=1"]
+)
+@pytest.mark.slow
+def test_a_module_of_selectors_must_be_chosen(command, avoid, words):
+    status, output = command(f"{words} {avoid}", c=HOLDS)
+    assert status == 4
+    assert "no run chose a selector or strategy of --plugin kct_avoid" in output
+    assert command(f"{words} {avoid}", c=HOLDS + '[thresholds]\nmay_be_unused = ["kct_avoid"]')[0] == 0
+
+
+def test_one_campaign_that_chooses_the_module_is_enough(command, avoid):
+    assert command(f"{RUN} {avoid}", plain=HOLDS, chooses=avoiding("[0]"))[0] == 0
+
+
+def test_a_selector_with_options_must_differ_from_the_builtin_rule(command, avoid):
+    status, output = command(f"{RUN} {avoid}", c=avoiding('["0"]'))
+    assert status == 4
+    assert "the selector avoid never differed from the built-in rule" in output
+    assert command(f"{RUN} {avoid}", c=avoiding('["0"]') + '[thresholds]\nmay_be_unused = ["avoid"]')[0] == 0
+
+
 def test_a_plugin_counts_over_all_campaigns_but_a_limit_does_not(command):
     assert command(RUN, idle=IDLE_SELECTOR, elects=ELECTS)[0] == 0
     elects = ELECTS.replace("node:1", "controller") + "[thresholds]\nmax_recovery_ms = 500\n"
@@ -118,7 +178,7 @@ def test_stored_shards_together_show_what_was_unused(command):
 
 
 def names(spec):
-    named = named_in(spec.load_campaign(), spec.selectors, spec.assignment)
+    named = named_in(spec.load_campaign(), spec.selectors, spec.assignment, spec.plugins)
     return [entry["names"][0] for entry in named["entries"]] if named else []
 
 
@@ -129,7 +189,7 @@ def test_only_the_users_own_choices_count():
     seed = next(seed for seed in campaign.seeds if campaign.for_seed(seed).cluster.selectors)
     assert names(replace(explore, seed=seed)) == []
     assert names(replace(explore, selectors={"preferred": "least-loaded"})) == ["least-loaded"]
-    assert names(RunSpec(campaign=f"# minimised by `kcontroller shrink`\n{IDLE_SELECTOR}")) == []
+    assert names(RunSpec(campaign=shrunk_text(IDLE_SELECTOR))) == []
     assert names(RunSpec(campaign=HOLDS.replace("nodes = 1", 'nodes = 1\nracks = { 0 = "a" }'))) == []
 
 

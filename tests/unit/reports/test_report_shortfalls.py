@@ -98,6 +98,27 @@ def test_usage_is_judged_over_all_shards(second, expected):
     assert [shortfall.text.splitlines()[0].partition(":")[0] for shortfall in found] == expected
 
 
+@pytest.mark.parametrize(
+    ("kind", "names", "problem"),
+    [
+        ("module", ["my_plugins", "mine"], "no run chose a selector or strategy of --plugin my_plugins"),
+        ("threshold", ["choices_differed"], "`choices_differed` has no effect"),
+        ("selector", ["mine"], "the selector mine never differed from the built-in rule"),
+    ],
+)
+def test_a_choice_in_one_shard_is_enough(kind, names, problem):
+    def shard(part, plugin_calls):
+        named = {"seeds": 4, "entries": [{"kind": kind, "names": names, "may_be_unused": False}]}
+        return runs_of(part, usage=json.dumps({"named": named, "invariants": [], "plugin_calls": plugin_calls}))
+
+    differing = {"kind": "selector", "name": "mine", "options": '{"brokers": [0]}', "calls": 1, "differed": 1}
+    idle = [differing | {"differed": 0}] if kind == "selector" else []
+
+    (found,) = shortfalls([shard(ONE, idle), shard(TWO, idle)], [ONE, TWO])
+    assert found.text.startswith(problem)
+    assert shortfalls([shard(ONE, idle), shard(TWO, [differing])], [ONE, TWO]) == []
+
+
 def test_junit_has_an_error_in_place_of_the_skipped_case():
     found = [*judge(ONE), Shortfall("plugin", "it raised"), Shortfall("unfinished", "its run has a case")]
     write_junit(file := BytesIO(), (), (), missing_runs([ONE])[0], found)

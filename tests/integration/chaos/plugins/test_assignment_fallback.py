@@ -34,7 +34,7 @@ at_s = 0
 duration_s = 0.2
 """
 FITTING_TOPIC = '[[topics]]\nname = "fits"\nreplication_factor = 1\n'
-PLUGINS = ("--plugin", "cordon", "--plugin", "hunted_plugins")
+PLUGINS = ("--plugin", "cordon")
 RUN = ("campaign", "run", "small.toml", "--backend", "sim", *PLUGINS)
 PLACED_NOTHING = "the assignment strategy cordon placed nothing"
 
@@ -81,7 +81,7 @@ def test_without_the_key_the_rejection_ends_the_run():
 def test_a_rejection_that_breaks_a_rule_ends_the_run():
     write_campaign(FITTING_TOPIC, strategy="rejects", topic="late")
 
-    done = kcontroller(*RUN)
+    done = kcontroller(*RUN, "--plugin", "hunted_plugins")
 
     assert done.returncode == 1
     assert "was rejected by the assignment strategy rejects: not today" in done.stdout

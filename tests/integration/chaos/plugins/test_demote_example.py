@@ -135,9 +135,9 @@ def test_the_threshold_is_a_minimum_over_all_reasons(run):
 
 
 @pytest.mark.slow
-def test_the_threshold_does_not_apply_without_a_selector(run):
+def test_the_threshold_without_a_selector_fails_the_command_but_not_its_run(run):
     status, verdicts = run(CAMPAIGN.replace("selectors.", "# selectors."))
-    assert (status, verdicts["plugin_calls"]) == (ExitCode.OK, [])
+    assert (status, verdicts["overall"], verdicts["plugin_calls"]) == (ExitCode.UNKNOWN, "held", [])
 
 
 @pytest.mark.slow

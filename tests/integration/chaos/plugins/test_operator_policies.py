@@ -128,7 +128,8 @@ def test_a_policy_passes_the_contract(name):
 @pytest.mark.simulated
 def test_the_policies_pass_the_campaign_for_plugins(project):
     chosen = [f"--selector={reason}={name}" for reason, name in SELECTORS.items()]
-    assert main(["campaign", "run", "builtin:plugins", "--backend=sim", "--seeds=6", *chosen, *PLUGIN]) == 0
+    plugin = f"--plugin={operator_policies.__name__}"
+    assert main(["campaign", "run", "builtin:plugins", "--backend=sim", "--seeds=6", *chosen, plugin]) == 0
 
 
 @pytest.mark.simulated
