@@ -50,11 +50,11 @@ def read_cluster(args: argparse.Namespace) -> ClusterInput:
     layout = read_layout(args.layout)
     used = sorted({broker for partitions in layout.topics.values() for replicas in partitions for broker in replicas})
     brokers = used if args.brokers is None else combine_brokers(args.brokers)
-    _check_enough(layout.topics, brokers)
     parsed = parse_racks(args.racks)
     racks = parsed.by_broker
     live = live_brokers(args.layout, layout, parsed)
     _check_no_moves(args.layout, layout, live)
+    _check_enough(layout.topics, brokers)  # a move has extra replicas
     if args.selector is not None:  # a broker without a replica is still part of the cluster
         brokers = sorted({*used, *racks})
     # A file lists the whole cluster, which may include brokers that an earlier plan has drained.

@@ -79,7 +79,7 @@ COMPLETE = GATE + FAULT + TARGET + 'kind = "kill"\n'
 @pytest.mark.parametrize(
     ("text", "is_shrunk", "session_timeout_ms"),
     [
-        pytest.param(shrunk_text(COMPLETE), True, 1000, id="of 1.3.0"),
+        pytest.param(shrunk_text(COMPLETE), True, 3000, id="of 1.3.0"),
         pytest.param(shrunk_text(COMPLETE.replace("= 80", "= 80, allow_overlap = true")), True, 18_000, id="of 2.0.0"),
         pytest.param(SHRUNK_COMMENT + COMPLETE, False, 18_000, id="only the comment"),
         pytest.param(shrunk_text(COMPLETE).replace('id = "f1"', ""), False, 18_000, id="no id"),

@@ -237,7 +237,8 @@ def test_kcat_shows_a_move_of_all_partitions_of_a_topic(capsys, partitions, repl
     ],
 )
 def test_kafka_topics_may_show_a_move_without_marking_it(capsys, states, status):
-    lines = ["Topic: orders\tPartitionCount: 2\tReplicationFactor: 3\tConfigs: "]
+    factor = len(states[0][0].split(","))  # the tool prints that of the first partition
+    lines = [f"Topic: orders\tPartitionCount: 2\tReplicationFactor: {factor}\tConfigs: "]
     for number, (replicas, isr) in enumerate(states):
         lines.append(f"\tTopic: orders\tPartition: {number}\tLeader: {isr[0]}\tReplicas: {replicas}\tIsr: {isr}")
     Path("topics.txt").write_text("\n".join(lines))

@@ -44,9 +44,13 @@ kind = "kill"
 target = "node:1"
 at_s = 0.2
 duration_s = 1.5
+
+[thresholds]
+may_be_unused = ["kct_unused", "avoid"]
 """
 CHOSEN = 'selectors.offline = { name = "avoid", brokers = [0] }'
 RUN = "campaign run --backend sim"
+ACCEPTED = "no run chose a selector or strategy of --plugin kct_unused, which `may_be_unused` accepts"
 COMPARE = "compare --seeds 1 --jobs 1"
 UNCHOSEN = "provides the selector avoid, the selector other, which nothing chooses; pass --selector all=avoid"
 
@@ -70,7 +74,7 @@ def output(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     ("command", "cluster", "notes"),
     [
-        (f"{RUN} --toxiproxy embedded --node-base x", "", [UNCHOSEN, "--toxiproxy has no", "--node-base has no"]),
+        (f"{RUN} --toxiproxy embedded --node-base x", "", [ACCEPTED, "--toxiproxy has no", "--node-base has no"]),
         (
             f"{RUN} --seeds 1,2",
             f'{CHOSEN}\nkafka_release = "3.9.1"',
@@ -91,7 +95,7 @@ def output(tmp_path, monkeypatch, capsys):
         (
             f"{COMPARE} --selector offline=avoid --a selectors.offline=offline --b selectors.offline=offline",
             "",
-            [UNCHOSEN, "have the same settings", "the shared choice avoid has no effect"],
+            [ACCEPTED, "have the same settings", "the shared choice avoid has no effect"],
         ),
     ],
 )

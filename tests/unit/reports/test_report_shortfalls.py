@@ -111,7 +111,7 @@ def test_a_choice_in_one_shard_is_enough(kind, names, problem):
         named = {"seeds": 4, "entries": [{"kind": kind, "names": names, "may_be_unused": False}]}
         return runs_of(part, usage=json.dumps({"named": named, "invariants": [], "plugin_calls": plugin_calls}))
 
-    differing = {"kind": "selector", "name": "mine", "options": '{"brokers": [0]}', "calls": 1, "differed": 1}
+    differing = {"kind": "selector", "name": "mine", "reason": "offline", "options": "[0]", "calls": 1, "differed": 1}
     idle = [differing | {"differed": 0}] if kind == "selector" else []
 
     (found,) = shortfalls([shard(ONE, idle), shard(TWO, idle)], [ONE, TWO])
