@@ -41,6 +41,9 @@ class Template(Strategy):
     def allows(self, slot, broker): return self.allow(slot, broker)
 
 @dataclass(frozen=True, kw_only=True)
+class Cordoned:
+    def allows(self, slot, broker): pass
+
 class Nap(Fault):
     kind = "nap"
     def declared_effects(self): return []
@@ -68,7 +71,7 @@ def function(**attributes):
     return select
 """
 HOOKS = {"Selector": "leader_selectors", "Nap": "faults", "Rule": "invariants", "Idle": "workloads"}
-HOOKS |= {"function": "leader_selectors"}
+HOOKS |= {"function": "leader_selectors", "Cordoned, Selector": "leader_selectors"}
 FROZEN = "@dataclass(frozen=True, kw_only=True)"
 
 
@@ -131,6 +134,10 @@ def load(install):
         ("Strategy", "@logged | def alows(self, a, b): pass", "allows"),
         ("Strategy", "def __init__(self): self.allow = lambda slot, broker: True", "allows"),
         ("Strategy", "def ranks(self, a, b): pass", "rank"),
+        ("Strategy", "def permits(self, slot, broker): pass", "allows` or `rank"),
+        ("Strategy", "def score(self, slot, broker): pass", "allows` or `rank"),
+        ("Strategy", "def verify(self, request, placement): pass", "kcontroller_check"),
+        ("Selector", "def kc_check(self, partition, reason, choice): pass", "kcontroller_check"),
         ("Strategy", "takes_turn = False", "take_turns"),
         ("Careless", "pass", "allows"),
         ("Plain", "def assignall(self, requests, draw): pass", "assign_all"),
@@ -142,7 +149,7 @@ def load(install):
     ],
 )
 def test_a_misspelt_attribute_is_rejected(load, base, body, meant):
-    with pytest.raises(UsageError, match=f"which nothing uses; did you mean `{meant}`"):
+    with pytest.raises(UsageError, match=f"does not use; did you mean `{meant}`"):
         load(base, body)
 
 
@@ -197,6 +204,9 @@ ALLOW = "def allow(self, slot, broker): pass"
         ("Selector", "def allows(self, slot, broker): pass | def assign(self, request, draw): pass"),
         ("Strategy", "def check(self, a, b): pass | kcontroller_check = check"),
         ("Strategy", "def check(self, a, b): pass | def allows(self, slot, broker): return self.check(slot, broker)"),
+        ("Strategy", "def score(self, slot, broker): pass | def rank(self, slot, broker): pass"),
+        ("Strategy", "def _score(self, slot, broker): pass | def cost(self, topic, broker): pass"),
+        ("Cordoned, Selector", "pass"),
         ("Template", ALLOW),
         ("Careless", "def allows(self, slot, broker): pass"),
         ("Plain", f"{ALLOW} | rank = 3 | take_turns = 'always'"),
