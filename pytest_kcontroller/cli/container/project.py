@@ -5,9 +5,8 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-import subprocess
 import tarfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatchcase
 from itertools import pairwise
 from pathlib import Path
@@ -50,21 +49,12 @@ class Project:
         _check_outputs(root, command)
         self.root = root
         self._excluded = [os.path.relpath(root / pattern, root) for pattern in excluded]
+        self.left_out: Collection[Path] = ()
+        """The paths that a remote engine does not get."""
 
     @property
     def paths(self) -> list[Path]:
-        return list(self._walk(self.root))
-
-    def ignored_by_git(self) -> list[str]:
-        """Returns the copied paths that git ignores, except caches."""
-        git = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
-        try:
-            output = subprocess.run(git, cwd=self.root, capture_output=True, check=False).stdout
-        except OSError:
-            return []
-        copied = set(self.paths)
-        names = os.fsdecode(output).split("\0")
-        return [name for name in names if self.root / name in copied and Path(name).parts[0] not in CACHES]
+        return [path for path in self._walk(self.root) if path not in self.left_out]
 
     def add_to(self, upload: Upload, target: Path) -> Digests:
         """Adds the project as `target`, a relative path. Raises UsageError."""

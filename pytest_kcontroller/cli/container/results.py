@@ -34,7 +34,7 @@ def apply_results(archive: IO[bytes], root: Path, sent: Digests) -> None:
             raise EnvironmentFailure(
                 "the command wrote this file, but yours has changed meanwhile or is excluded",
                 where=str(name),
-                hint=f"your files are untouched; take the results from {aside}",
+                hint=f"your files are untouched; take the results from {aside}, and next time delete or --include yours",
             )
     for name in changed:
         (root / name).parent.mkdir(parents=True, exist_ok=True)

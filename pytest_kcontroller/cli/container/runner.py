@@ -10,7 +10,6 @@ from pathlib import Path
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.wording import abridge
 
 HELP = "run a command of your project in a Linux container, on any Docker engine"
 
@@ -37,6 +36,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = "more packages to install; may be repeated (default: requirements.txt)"
     add("--requirements", action="append", type=Path, metavar="FILE", help=text)
     add("--exclude", action="append", metavar="GLOB", help="paths that are not copied; may be repeated")
+    text = "paths that a remote engine gets although git and .dockerignore ignore them; may be repeated"
+    add("--include", action="append", metavar="GLOB", help=text)
     add("--env", action="append", metavar="NAME[=VALUE]", help="pass or set this variable; may be repeated")
     add("--allow-missing", action="store_true", help="run even if the container lacks your invariants or test paths")
     arguments.add_epilog(
@@ -80,9 +81,11 @@ def run(args: argparse.Namespace) -> int:
         from docker.errors import DockerException
         from requests import RequestException
 
-        if "unix:" not in engine_url() and (ignored := project.ignored_by_git()):
-            names = abridge(ignored, limit=10)
-            print_note(f"the remote engine gets files that git ignores: {names}\n  -> omit them with --exclude")
+        from pytest_kcontroller.cli.container.ignored_files import leave_out_ignored
+
+        if "unix:" not in engine_url():
+            for note in leave_out_ignored(project, command, args.include or ()):
+                print_note(note)
         client.api.timeout = None  # storing an image with Spark can take minutes
         try:
             with with_engine(client) if args.docker else unprivileged(project.root) as isolation:

@@ -18,6 +18,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cli.container.entry import INSTALLED, _hidden, _taken_for_packages
+from pytest_kcontroller.cli.container.ignored_files import leave_out_ignored
 from pytest_kcontroller.cli.container.image import _proxies
 from pytest_kcontroller.cli.container.layer import PIN, _private_sources
 from pytest_kcontroller.cli.container.lifetime import Upload
@@ -220,11 +221,30 @@ def test_a_file_of_the_install_comes_back_only_if_the_command_changed_it(tmp_pat
 
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
-def test_ignored_files_are_named_unless_they_are_excluded(tmp_path):
-    write(tmp_path, {".gitignore": ".env\nkeys\n", ".env": "", "keys/a": "", f"{STATE}/.gitignore": "*"})
+@pytest.mark.parametrize(
+    ("command", "included", "also_sent", "left_out"),
+    [
+        (["pytest", ".", "tests"], [], [], ".env, runs, tests/.env"),
+        (["tool", "--env-file=./.env"], [], [".env"], "runs, tests/.env"),
+        (["kcontroller", "report", "runs"], [], ["runs/a/run.json", "runs/b/run.json"], ".env, tests/.env"),
+        (["kcontroller", "replay", "runs/a"], [], ["runs/a/run.json"], ".env, runs/b, tests/.env"),
+        (["pytest"], ["*.env"], [".env", "tests/.env"], "runs"),
+    ],
+)
+def test_a_remote_engine_gets_a_twice_ignored_file_only_if_it_is_named(
+    tmp_path, command, included, also_sent, left_out
+):
+    always = {".gitignore": ".env\nkeys\nruns\n", ".dockerignore": "# secrets\r\n**/.env\r\nruns/\r\ntests/*.py\r\n"}
+    always |= {"keys/a": "", "tests/test_a.py": ""}
+    write(tmp_path, always | dict.fromkeys([".env", "tests/.env", "runs/a/run.json", "runs/b/run.json"], ""))
     subprocess.run(["git", "init"], cwd=tmp_path, check=True)
-    assert Project(tmp_path, []).ignored_by_git() == [".env", "keys/"]
-    assert Project(tmp_path, [], [".env", "keys/"]).ignored_by_git() == []
+    project = Project(tmp_path, [])
+
+    omitted, only_git = leave_out_ignored(project, command, included)
+
+    assert {str(path.relative_to(tmp_path)) for path in project.paths if path.is_file()} == {*always, *also_sent}
+    assert f"git and .dockerignore ignore: {left_out};" in omitted
+    assert "gets files that git ignores: keys\n" in only_git
 
 
 @pytest.mark.parametrize(
