@@ -36,6 +36,11 @@ class Ready:
     kind: str
     argument: str = ""
 
+    @property
+    def words(self) -> tuple[str, ...]:
+        """The words of a command, or else the one argument."""
+        return split_command(self.argument, key="ready") if self.kind == "command" else (self.argument,)
+
     def __str__(self) -> str:
         return f"{self.kind}:{self.argument}" if self.argument else self.kind
 

@@ -10,7 +10,7 @@ import signal
 import sys
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import BinaryIO
 
@@ -38,8 +38,8 @@ class Launch:
     """How to start a client. `name` is the subject of messages; `log` gets its stderr, and `stdout` its steps."""
 
     name: str
-    command: Sequence[str]
-    env: Mapping[str, str]
+    command: Sequence[str] = field(repr=False)  # a traceback would show their secrets
+    env: Mapping[str, str] = field(repr=False)
     cwd: Path
     work: Path
     log: Path

@@ -1,0 +1,145 @@
+"""A secret reaches the program, but no stored file, report or console. A replay never guesses one."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.search import StoredRun
+from kcontroller_reports.inputs.pack import pack
+from pytest_kcontroller import masking
+from pytest_kcontroller.errors import StartError, UsageError
+from pytest_kcontroller.infra.timing import scaled
+from tests.tools.programs import run_kcontroller
+
+pytestmark = pytest.mark.slow
+
+MARK = "Zq7"
+SECRET = f'{MARK}a "b;c {{abc}} \\d {MARK}e'
+NODE = """
+import json, os, sys, time
+from kazoo.client import KazooClient
+
+given = [sys.argv[2], os.environ["LOGIN"], os.environ["DB_PASSWORD"]]
+json.dump(given, open("../given.json", "w"))
+KazooClient(sys.argv[1]).start()
+print(*given, file=sys.stderr)
+print(*given)
+print(json.dumps({"given": given}))
+time.sleep(600)
+"""
+CLIENT = """
+import json, sys, time
+
+print(json.dumps({"type": "invoke", "f": "ping"}))
+print(json.dumps({"type": "fail", "f": "ping", "error": f"denied: {sys.argv[1]}"}))
+print("ready as", sys.argv[1], file=sys.stderr)
+time.sleep(600)
+"""
+HEALTH = """
+[ -e ../once ] || { touch ../once; exit 0; }
+echo "$1 $TOKEN $(printf '%0490d' 0)"; exit 1
+"""
+HEAD = """
+campaign = { name = "app", duration_s = 1 }
+cluster = { nodes = 1 }
+thresholds = { faults_applied = 0, operations_ok = 0 }
+"""
+EVERY_PLACE = f"""{HEAD}
+[system]
+command = "{{python}} node.py {{zk}} -p<secret from $S>"
+env = {{ LOGIN = "me/<secret from $S>", DB_PASSWORD = "{MARK}-guessed" }}
+ready = "command:echo <secret from $S>"
+
+[[workload]]
+kind = "command"
+command = "{{python}} client.py <secret from $S> -u me:{MARK}-login"
+final_command = "{{python}} -c 'import sys; print(sys.argv, file=sys.stderr)' <secret from $S>"
+ready = "log:ready as <secret from $S>"
+
+[[invariants]]
+kind = "healthy_after_healing"
+command = "sh health.sh <secret from $S>"
+env = {{ TOKEN = "<secret from $S>" }}
+within_s = 1
+"""
+SCRATCH = f"""{HEAD}
+[[invariants]]
+kind = "healthy_after_healing"
+command = "true"
+env = {{ DATABASE_URL = "postgres://test:test@127.0.0.1/scratch" }}
+"""
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    folder = tmp_path / "project"
+    folder.mkdir()
+    for name, text in {"node.py": NODE, "client.py": CLIENT, "health.sh": HEALTH}.items():
+        (folder / name).write_text(text)
+    monkeypatch.chdir(folder)
+    monkeypatch.setenv("S", SECRET)
+    return folder
+
+
+def kcontroller(*arguments):
+    return run_kcontroller(*arguments, cwd=Path.cwd(), timeout=scaled(200))
+
+
+@pytest.mark.jvm
+def test_a_reference_in_each_place_reaches_the_program_and_no_file(project, tmp_path):
+    Path("app.toml").write_text(EVERY_PLACE)
+    out = tmp_path / "out"
+
+    commands = [
+        kcontroller("campaign", "run", "app.toml", "--out", out / "runs"),
+        kcontroller("pack", out / "runs", "-o", out / "packed"),
+        kcontroller("report", out / "packed", "-o", out / "report"),
+    ]
+
+    console = "".join(done.stdout + done.stderr for done in commands)
+    assert [done.returncode for done in commands] == [1, 0, 0], console
+    assert json.loads((tmp_path / "given.json").read_text()) == [f"-p{SECRET}", f"me/{SECRET}", f"{MARK}-guessed"]
+    assert MARK not in console
+    assert (out / "report" / "report.html").exists()
+    assert [file for file in out.rglob("*") if file.is_file() and MARK.encode() in file.read_bytes()] == []
+
+
+def test_a_test_masks_the_secrets_of_its_own_system_only(project, kc_system):
+    command = "{python} -c 'import os, sys; sys.exit(sys.argv[2] + os.environ[\"TOKEN\"])' {zk} <secret from $S>"
+
+    with pytest.raises(StartError) as raised, kc_system(command, nodes=1, env={"TOKEN": f"{MARK}-guessed"}):
+        pass
+
+    assert "*" * len(SECRET) in str(raised.value)
+    assert MARK not in str(raised.value)
+    assert masking.mask(SECRET) == SECRET
+
+
+@pytest.fixture
+def stored(project, monkeypatch):
+    Path("app.toml").write_text(SCRATCH)
+    assert kcontroller("campaign", "run", "app.toml").returncode == 0
+    monkeypatch.setenv("DATABASE_URL", "postgres://me:mine@127.0.0.1/precious")
+    (run,) = Path("runs/app").iterdir()
+    return run
+
+
+def test_a_stored_run_takes_its_secrets_from_the_file_and_keeps_unmasked_logs_from_an_upload(stored, monkeypatch):
+    def database():
+        return StoredRun.load(stored).spec.load_campaign().own_invariants[0].env["DATABASE_URL"]
+
+    assert database().endswith("/scratch")
+
+    Path("app.toml").write_text(SCRATCH.replace('"true"', '"false"'))
+    with pytest.raises(UsageError, match="export KC_SECRET_DATABASE_URL"):
+        database()
+    monkeypatch.setenv("KC_SECRET_DATABASE_URL", "chosen")
+    assert database() == "<secret from $KC_SECRET_DATABASE_URL>"
+
+    killed = shutil.copytree(stored, "killed/app/run", ignore=shutil.ignore_patterns("verdicts.json"))
+    assert list(Path(killed, "logs").iterdir())
+    (remark,) = [remark for remark in pack([Path("killed")], Path("packed")).remarks if "left out the logs" in remark]
+    assert "killed" in remark
+    assert {path.name for path in Path("packed/app/run").iterdir()} & {"history", "logs"} == {"history"}
