@@ -49,9 +49,9 @@ def _reject(section: str, index: int, omissions: list[_Omission]) -> None:
 
 def _omitted_in_fault(campaign: Campaign, fault: Fault, table: Row) -> Iterator[_Omission]:
     if "target" not in table and not (fault.on_zookeeper or fault.targets_controller_only):
-        topic = campaign.topics[0].name if campaign.topics else "TOPIC"
+        written = (partition for spec in campaign.client_workloads for partition in spec.partitions)
         consequence = f"without `target`, {fault.kind} hits the controller, which may have no replica"
-        yield _Omission("target", consequence, f'target = "leader-of:{topic}-0"')
+        yield _Omission("target", consequence, f'target = "leader-of:{next(written, "TOPIC-0")}"')
     if fault.mode == _CONTROL and "mode" not in table:
         mode = _noticed_mode(campaign.catalogue.kind(fault.kind))
         yield _Omission("mode", _describe_default_mode(fault.kind), f'mode = "{mode}"')

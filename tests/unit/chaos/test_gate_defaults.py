@@ -89,3 +89,12 @@ COMPLETE = GATE + FAULT + TARGET + 'kind = "kill"\n'
 def test_only_a_whole_shrunk_file_of_an_early_release_has_the_former_defaults(text, is_shrunk, session_timeout_ms):
     campaign = load(text)
     assert (campaign.is_shrunk, campaign.cluster.session_timeout_ms) == (is_shrunk, session_timeout_ms)
+
+
+def test_the_suggested_target_leads_a_partition_that_is_written():
+    text = GATE.replace("topics = [", 'topics = [{ name = "idle" }, ').replace(
+        '"produce"', '"produce", topic = "orders"'
+    )
+    with pytest.raises(UsageError) as raised:
+        load(text + FAULT + 'kind = "kill"\n')
+    assert "leader-of:orders-0" in raised.value.hint
