@@ -28,6 +28,8 @@ jobs:
   campaigns:
     runs-on: ubuntu-24.04 # pinned, because the runner's Java and Docker change with ubuntu-latest
     timeout-minutes: 60
+    permissions:
+      contents: read
     strategy:
       fail-fast: false # keep the other shards' findings
       matrix:
@@ -37,6 +39,7 @@ jobs:
         with:
           fetch-depth: 0 # each run records the ancestors of its commit
           filter: tree:0 # without the files of those commits
+          persist-credentials: false # your plugins and programs must not get the token
       - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
@@ -72,11 +75,14 @@ jobs:
   tests: # remove the step `test` if you have no tests: pytest fails if it runs none
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    permissions:
+      contents: read
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           filter: tree:0
+          persist-credentials: false
       - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
@@ -127,6 +133,8 @@ jobs:
       queue: max # by default, a third job cancels the one that waits; now up to 100 wait
     steps:
       - uses: actions/checkout@v7 # for the wheel
+        with:
+          persist-credentials: false
       - name: warn of a failed campaign job # the report cannot know of a campaign that never started
         if: needs.campaigns.result != 'success'
         run: |
@@ -150,21 +158,31 @@ jobs:
           path: store
           key: chaos-store-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: chaos-store-
-      - name: recover an evicted store # from the default branch's newest artifact; a failed download fails the job
+      - name: use the newest store # a failed save of the cache is silent; a failed download fails the job
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          if [ -d store ]; then exit 0; fi
-          BRANCH=$(gh api "repos/$GITHUB_REPOSITORY" --jq .default_branch)
-          export BRANCH
-          stores=$(gh api --paginate "repos/$GITHUB_REPOSITORY/actions/artifacts?name=chaos-store&per_page=100" --jq '
-            .artifacts[]
-            | select(.expired | not)
-            | select(.workflow_run | .head_branch == env.BRANCH and .head_repository_id == .repository_id)
-            | [.created_at, .workflow_run.id] | @tsv')
-          newest=$(sort <<<"$stores" | tail -n 1 | cut -f 2)
-          if [ -n "$newest" ]; then
-            gh run download "$newest" --repo "$GITHUB_REPOSITORY" --name chaos-store --dir store
+          newest_upload() { # prints the id of the run that last uploaded the store of a branch
+            stores=$(BRANCH=$1 gh api --paginate "repos/$GITHUB_REPOSITORY/actions/artifacts?name=chaos-store&per_page=100" --jq '
+              .artifacts[]
+              | select(.expired | not)
+              | select(.workflow_run | .head_branch == env.BRANCH and .head_repository_id == .repository_id)
+              | [.created_at, .workflow_run.id] | @tsv') || return
+            sort <<<"$stores" | tail -n 1 | cut -f 2
+          }
+          last_write() { # the names of a store's commits sort by time
+            find "$1" -path '*/commits/*.json' -printf '%f\n' | sort | tail -n 1
+          }
+          run=$(newest_upload "$GITHUB_REF_NAME")
+          if [ -z "$run" ] && [ ! -d store ]; then
+            default=$(gh api "repos/$GITHUB_REPOSITORY" --jq .default_branch)
+            run=$(newest_upload "$default")
+          fi
+          if [ -z "$run" ]; then exit 0; fi
+          gh run download "$run" --repo "$GITHUB_REPOSITORY" --name chaos-store --dir uploaded
+          if [ ! -d store ] || [[ "$(last_write uploaded)" > "$(last_write store)" ]]; then
+            rm -rf store
+            mv uploaded store
           fi
       # The verdict table goes into the step summary; junit.xml, report.md and summary.json are beside report.html.
       - run: kcontroller report shards --store store -o report

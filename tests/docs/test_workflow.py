@@ -274,34 +274,44 @@ def test_the_store_is_saved_whenever_the_report_was_written():
 GH = """gh() {
   if [ "$1 $2" = "$FAILING" ]; then return 1; fi
   case "$1 $2" in
-    "api --paginate") printf "$STORES" ;;
-    "run download") echo "$3" ;;
+    "api --paginate")
+      if [ "$BRANCH" = "$UPLOADER" ]; then printf '2026-03-02\\t7\\n2026-03-03\\t5\\n2026-03-01\\t9\\n'; fi ;;
+    "api repos/"*) echo main ;;
+    "run download") mkdir -p "$9/v1/commits" && touch "$9/v1/commits/2026030$3.json" ;;
   esac
 }
 """
-STORES = r"2026-03-02\t7\n2026-03-03\t5\n2026-03-01\t9\n"
 
 
 @pytest.mark.parametrize(
-    ("is_cached", "stores", "failing", "expected"),
+    ("cached", "uploader", "failing", "expected"),
     [
-        pytest.param(True, STORES, "", (0, ""), id="cached"),
-        pytest.param(False, STORES, "", (0, "5\n"), id="evicted"),
-        pytest.param(False, "", "", (0, ""), id="first night"),
-        pytest.param(False, STORES, "run download", (1, ""), id="failed download"),
-        pytest.param(False, STORES, "api --paginate", (1, ""), id="failed listing"),
+        pytest.param("20260306", "topic", "", (0, ["20260306"]), id="failed upload"),
+        pytest.param("20260304", "topic", "", (0, ["20260305"]), id="failed save"),
+        pytest.param("20260304", "main", "", (0, ["20260304"]), id="newer on another branch"),
+        pytest.param(None, "topic", "", (0, ["20260305"]), id="evicted"),
+        pytest.param(None, "main", "", (0, ["20260305"]), id="new branch"),
+        pytest.param(None, "", "", (0, []), id="first night"),
+        pytest.param(None, "topic", "run download", (1, []), id="failed download"),
+        pytest.param(None, "topic", "api --paginate", (1, []), id="failed listing"),
     ],
 )
-def test_an_evicted_store_comes_from_the_newest_artifact(tmp_path, is_cached, stores, failing, expected):
-    (step,) = [step for step in JOBS["report"]["steps"] if step.get("name") == "recover an evicted store"]
-    if is_cached:
-        (tmp_path / "store").mkdir()
-    env = os.environ | {"STORES": stores, "FAILING": failing}
+def test_the_report_starts_from_the_newest_store(tmp_path, cached, uploader, failing, expected):
+    (step,) = [step for step in JOBS["report"]["steps"] if step.get("name") == "use the newest store"]
+    if cached:
+        (tmp_path / "store/v1/commits").mkdir(parents=True)
+        (tmp_path / f"store/v1/commits/{cached}.json").touch()
+    env = os.environ | {"GITHUB_REF_NAME": "topic", "UPLOADER": uploader, "FAILING": failing}
 
-    command = shell_command(GH + step["run"])
-    done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
+    done = subprocess.run(shell_command(GH + step["run"]), cwd=tmp_path, env=env, check=False)
 
-    assert (done.returncode, done.stdout) == expected
+    assert (done.returncode, [file.stem for file in tmp_path.glob("store/v1/commits/*")]) == expected
+
+
+@pytest.mark.parametrize("job", JOBS)
+def test_a_job_can_only_read_and_its_checkout_keeps_no_token(job):
+    assert set(JOBS[job]["permissions"].values()) == {"read"}
+    assert step_using(job, "checkout")["with"]["persist-credentials"] is False
 
 
 @pytest.mark.parametrize("job", ["campaigns", "tests"])
