@@ -11,6 +11,7 @@ from typing import Any, Literal, NotRequired, TypedDict, cast
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
 from kcontroller_chaos.analysis.clients.availability import ClientSpan
+from kcontroller_chaos.analysis.clients.fault_effects import ClientEffect
 from kcontroller_chaos.analysis.clients.outages import OutageSummary
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.analysis.server_faults import ServerReach
@@ -50,6 +51,8 @@ class FaultEntry(FaultSpan):
     target: str | None
     evidence: dict[str, Any] | None
     state: NotRequired[list[str] | None]
+    parameters: NotRequired[list[str]]
+    """`NAME=VALUE` for each parameter that says how strong or how narrow the fault is."""
 
 
 class Operation(TypedDict):
@@ -216,6 +219,7 @@ class Verdicts(Findings):
     """The known failures whose faults were applied, but that did not occur under any name."""
     records: NotRequired[RecordCounts]
     outages: NotRequired[OutageSummary]
+    client_effects: NotRequired[list[ClientEffect]]
     respawns: NotRequired[list[Respawn]]
     server_faults: NotRequired[list[ServerReach]]
 

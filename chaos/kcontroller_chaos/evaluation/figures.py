@@ -107,6 +107,17 @@ _RECORD_FIGURES = {
 Figures = dict[str, float | None]
 """Figure name -> value, or None if the run cannot measure it."""
 
+ANOMALY_WORDS = {
+    "records_duplicated": "duplicated in the log",
+    "records_skipped": "skipped",
+    "records_reprocessed": "reprocessed",
+    "values_duplicated": "duplicated",
+    "values_never_written": "read but never written",
+    "failed_writes_stored": "failed but stored",
+    "stale_reads": "stale reads",
+}
+"""What follows the count of each such figure, in a run's line and in a report."""
+
 
 def display_label(name: str, label: str) -> str:
     """Returns the label for people. JSON and tables keep the released one, which readers took for an outage."""

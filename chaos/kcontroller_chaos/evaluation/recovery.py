@@ -19,12 +19,17 @@ from kcontroller_chaos.checking import controller_id
 from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
 from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_changes
 from kcontroller_chaos.evaluation.recovery_waits import Waits, waited_us
+from kcontroller_chaos.faults._counted import MAX_COUNT
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
+from pytest_kcontroller.model.secret_values import is_secret_option
 from pytest_kcontroller.model.workload_target import is_workload_target
 
 SKIPPED = "skipped"
 """The status of an optional fault that found no target or never triggered. It counts as neither applied nor failed."""
+
+_UNRESTRICTED = (None, "", 0, -1, "both", "all", MAX_COUNT)
+"""The values that turn a parameter off, such as `peer = -1`. False equals 0."""
 
 FaultKey = tuple[str, int | None]
 """Identifies a fault on one node: fault id and node id."""
@@ -47,6 +52,7 @@ class FaultRecord:
     status: str = ""
     begun_us: int | None = None
     """Like `applied_us`, but kept if the armed fault is skipped later: `late_ephemerals` has ended a session by then."""
+    parameters: Mapping[str, Any] = field(default_factory=dict)
     problems: list[tuple[str, str]] = field(default_factory=list)
     """Each step that failed or was skipped, with the reason."""
 
@@ -55,7 +61,12 @@ class FaultRecord:
             id=self.id, kind=self.kind, mode=self.mode, target=self.target, node=self.node,
             asked_us=self.asked_us, applied_us=self.applied_us, observed_us=self.observed_us, healed_us=self.healed_us,
             evidence=self.evidence, status=self.status, why="; ".join(map(": ".join, self.problems)), state=state,
+            parameters=[f"{name}={value}" for name, value in self.parameters.items() if _is_telling(name, value)],
         )  # fmt: skip
+
+
+def _is_telling(name: str, value: object) -> bool:
+    return name != "probe" and value not in _UNRESTRICTED and not is_secret_option(name, value)
 
 
 def fault_records(history: History) -> list[FaultRecord]:
@@ -81,6 +92,7 @@ def fault_records(history: History) -> list[FaultRecord]:
             record.applied_us = None  # at most it was armed
         if step == SKIPPED or step.startswith("not-"):
             record.problems.append((step, event.get("why", "")))
+        record.parameters = event.get("parameters", record.parameters)
         record.evidence = event.get("evidence", record.evidence)
     return list(records.values())
 

@@ -7,7 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts, analyse, has_records
+from kcontroller_chaos.analysis.clients.fault_effects import ClientEffect, WriteResult, client_effects
 from kcontroller_chaos.analysis.clients.outages import PartitionOutages
+from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.evaluation.cluster_states import fault_states
 from kcontroller_chaos.evaluation.coverage import Plan
@@ -23,7 +25,7 @@ from kcontroller_chaos.evaluation.service_figures import (
     respawn_figures,
     write_figures,
 )
-from kcontroller_chaos.history.operations import COMMAND
+from kcontroller_chaos.history.operations import COMMAND, OK, STOPPED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import RunStarted, WorkloadStarted
 
@@ -38,6 +40,7 @@ class MeasuredRun:
     states: Mapping[FaultKey, list[str]]
     respawns: list[Respawn]
     outages: PartitionOutages | None = None
+    client_effects: list[ClientEffect] | None = None
     recovery: list[Recovery] = field(default_factory=list)
     brokers: list[FinalBroker] = field(default_factory=list)
     failovers: list[Failover] = field(default_factory=list)
@@ -49,6 +52,8 @@ class MeasuredRun:
             verdicts["records"] = self.records
         if self.outages is not None:
             verdicts["outages"] = self.outages.summary()
+        if self.client_effects is not None:
+            verdicts["client_effects"] = self.client_effects
         if self.program:
             verdicts["failovers"] = self.failovers
             verdicts["respawns"] = self.respawns
@@ -74,6 +79,7 @@ def measure_cluster(
         states=fault_states(history, faults, elected, program=False),
         respawns=respawns(history, {}),
         outages=outages,
+        client_effects=_client_effects(history, records),
         recovery=recovery,
         brokers=list(final_brokers(history)),
     )
@@ -101,12 +107,24 @@ def measure_program(
         states=fault_states(history, faults, elected=(), program=True),
         respawns=respawned,
         failovers=failovers,
+        client_effects=_client_effects(history, records),
         notes=[] if plan is None else overrun_notes(history, plan),
     )
 
 
 def _record_counts(history: History) -> RecordCounts | None:
     return analyse(history).counts if history.log_error is None and has_records(history) else None
+
+
+def _client_effects(history: History, records: RecordCounts | None) -> list[ClientEffect] | None:
+    if records is not None:
+        return analyse(history).client_effects
+    writes = [write for write in write_analysis(history).writes if write.error != STOPPED]
+    results = [
+        WriteResult(write.start_us, write.end_us, None if write.outcome == OK else write.error, not write.implied)
+        for write in writes
+    ]
+    return client_effects(history, results) if results else None
 
 
 def _client_figures(history: History, records: RecordCounts | None) -> Figures:

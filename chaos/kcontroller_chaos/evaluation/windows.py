@@ -1,6 +1,7 @@
 """Selects the events within two seconds of a failure's witness, and renders each as one line.
 
 The window of lost records begins earlier if that includes the fault that led to the loss.
+That of an outage lasts until its end, and has the expiries and the changes of the leader in it.
 
 If there are too many, the nearest events of the affected partition come first. The others follow by the rank of their kind,
 then by whether they concern an affected node, then by their distance in time.
@@ -38,6 +39,7 @@ MAX_EVENTS = 40
 MAX_PARTITION_EVENTS = 16
 MAX_ROUTINE_EVENTS = 10
 MAX_NODES = 4
+_OUTAGE_LIMIT = "max_longest_outage_s"
 #: A witness with one of these keys has the time of a deadline or of a client's operation.
 _NO_EVENT = {"due_us", "from_us", "operation", "offset", "writes"}
 
@@ -62,10 +64,26 @@ def _invariant_window(history: History, entry: InvariantEntry, nodes: Mapping[st
     affected = _nodes(witness, nodes)
     located, at_us = _locate(history, witness)
     faults = _fault_events(history, witness)
-    window = _window(history, focus, [*faults, *_named(history, witness)], at_us, affected, context=located)
+    named = [*faults, *_named(history, witness)]
+    until_us = at_us
+    if entry["name"] == _OUTAGE_LIMIT and partition is not None:
+        until_us += round(witness["value"] * 1e6)
+        named = _outage_events(history, witness, partition, at_us, until_us)
+        affected = [node for event in named if (node := _node(event)) is not None][:MAX_NODES]
+    window = _window(history, focus, named, at_us, affected, context=located, until_us=until_us)
     for fault in faults:
         window["from_us"] = max(0, min(window["from_us"], int(fault["t_us"]) - _LEAD_US))
     return {"about": "invariant", "name": entry["name"], "partition": partition, "nodes": affected, **window}
+
+
+def _outage_events(history: History, witness: Witness, partition: str, from_us: int, to_us: int) -> list[Event]:
+    """Returns the outage's faults, and the first expiries and writes of the partition's state during it."""
+    facts = facts_of(history)
+    faults: list[Event] = [event for event in history.of(FaultApplied) if event["fault"] in witness["faults"]]
+    expiries = [txn for txn in history.txns if txn["type"] == "close-session" and not txn.get("cxid")]
+    changes = [facts.txns[change.write.zxid] for change in facts.states if str(change.tp) == partition]
+    during = [[txn for txn in txns if from_us <= txn["t_us"] <= to_us] for txns in (expiries, changes)]
+    return [event for events in (faults, *during) for event in events[:MAX_NODES]]
 
 
 def _fault_window(history: History, fault: FaultEntry, nodes: Mapping[str, int]) -> FailureWindow:
@@ -220,14 +238,21 @@ def _partition(witness: Witness) -> str | None:
 
 
 def _window(
-    history: History, focus: Focus, witnesses: list[Event], at_us: int, nodes: list[int], context: Sequence[Event] = ()
+    history: History,
+    focus: Focus,
+    witnesses: list[Event],
+    at_us: int,
+    nodes: list[int],
+    context: Sequence[Event] = (),
+    until_us: int = 0,
 ) -> Window:
     """Marks `witnesses`. They and the events of `context` are always included."""
     marked = {id(event) for event in witnesses}
     proof = marked | {id(event) for event in context}
     first_us = at_us - RADIUS_US
-    ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=at_us + RADIUS_US)
-    last_us = max(at_us, min(at_us + RADIUS_US, ended_us))  # leave out the teardown
+    until_us = max(at_us, until_us)
+    ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=until_us + RADIUS_US)
+    last_us = max(until_us, min(until_us + RADIUS_US, ended_us))  # leave out the teardown
 
     relevant: list[_ParsedEvent] = []
     for event in history.events:

@@ -17,6 +17,7 @@ from kcontroller_chaos.analysis.clients.consumers import Consumers
 from kcontroller_chaos.analysis.clients.entries import (
     Produced,
 )
+from kcontroller_chaos.analysis.clients.fault_effects import client_effects
 from kcontroller_chaos.analysis.clients.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
 from kcontroller_chaos.analysis.clients.late_start import late_start_notes
 from kcontroller_chaos.analysis.clients.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
@@ -120,9 +121,12 @@ class Analysis:
         self.origin = logs.origin
         self.replicas = logs.replicas.tally
         self.first_losses = logs.first_losses
+        self.losing = logs.losing
         self._of_final_logs = logs.tallies
 
-        self.clients = ledger.availability.spans()
+        self.clients = ledger.availability.spans(history)
+        results = ledger.availability.results
+        self.client_effects = client_effects(history, results) if results else None
         self._unobserved = [
             str(period.fault)
             for period in applied_faults(history)

@@ -6,15 +6,17 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from statistics import median_low
-from typing import NamedTuple, TypedDict
+from typing import NamedTuple, NotRequired, TypedDict
 
 from kcontroller_chaos.analysis.clients.downtime import Sender, downtimes, without_downtime
+from kcontroller_chaos.analysis.clients.fault_effects import WriteResult
 from kcontroller_chaos.analysis.clients.stuck import LastOutage
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span, merged
 from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.history.operations import INVOKE, OK, STOPPED, Operation
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import ProduceDisturbed
 
 MAX_BUCKETS = 200
 MIN_BUCKET_US = 100_000
@@ -29,6 +31,8 @@ class ClientSpan(TypedDict):
     errors: int
     p50_ms: float | None
     max_ms: float | None
+    rejected: NotRequired[int]
+    """The requests that a fault on Produce rejected or left unanswered, if there are any."""
 
 
 class Send(NamedTuple):
@@ -85,12 +89,20 @@ class Availability:
         """When each completed operation was in progress."""
         self.sends = defaultdict[str, list[Send]](list)
         """By topic."""
+        self.results: list[WriteResult] = []
+
+    def add_result(self, step: Operation, invoked_us: int) -> None:
+        """Takes any step of a send, also if the client printed no invoke."""
+        if step["type"] != INVOKE and step.get("error") != STOPPED:
+            error = None if step["type"] == OK else step.get("error") or ""
+            self.results.append(WriteResult(invoked_us, step["t_us"], error, not step.get("implied")))
 
     def add(self, step: Operation, invoked_us: int, *, by_command: bool = False) -> None:
         """Adds a step of a send to its wait.
 
         A command has one wait for each topic, because it may learn the partition only from the acknowledgement.
         """
+        self.add_result(step, invoked_us)
         sender = step["workload"], step["process"]
         key = (*sender, step["topic"], -1 if by_command else step["partition"])
         t_us = step["t_us"]
@@ -152,8 +164,15 @@ class Availability:
                 hidden.append(fault)
         return hidden
 
-    def spans(self) -> list[ClientSpan]:
-        return client_spans(self._latencies, self._errors_us)
+    def spans(self, history: History) -> list[ClientSpan]:
+        untimed_errors_us = [
+            result.to_us for result in self.results if result.error is not None and not result.is_timed
+        ]
+        spans = client_spans(self._latencies, [*self._errors_us, *untimed_errors_us])
+        for event in history.of(ProduceDisturbed) if spans else ():
+            span = spans[min(event["t_us"] // spans[0]["to_us"], len(spans) - 1)]
+            span["rejected"] = span.get("rejected", 0) + 1
+        return spans
 
 
 def client_spans(latencies: Sequence[tuple[int, int]], errors_us: Sequence[int]) -> list[ClientSpan]:

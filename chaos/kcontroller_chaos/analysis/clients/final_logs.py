@@ -71,6 +71,8 @@ class FinalLogs:
 
         self.lost = Counter[str]()
         """The acknowledged records that are gone, by cause."""
+        self.losing: dict[str, None] = {}
+        """Their partitions in order, or their topic if the partition is unknown."""
         self.rewritten = Counter[str]()
         """The records that are no longer where a consumer read them, by cause."""
         self.first_losses: dict[str, Loss] = {}
@@ -172,6 +174,7 @@ class FinalLogs:
                     offset = -1
             if is_lost:
                 self.lost[cause] += 1
+                self.losing[tp.topic if produced.anywhere else str(tp)] = None
                 if not produced.anywhere:
                     self._date_loss("records_lost", tp, leaders, seen, found)
             if cause != UNEXPLAINED:
@@ -180,7 +183,7 @@ class FinalLogs:
             acks = produced.acks
             if produced.by_command:
                 acks = ACKS_ALL if seen.committed else 1
-            what = f"{_describe_ack(seen.node, value, offset, acks)}, but the final log"
+            what = f"{_describe_ack(produced, seen.node, value, offset, acks)}, but the final log"
             witness = {"value": value, "t_us": seen.t_us, "node": seen.node, "leader_epoch": seen.leader_epoch}
             if is_lost:
                 if produced.anywhere:
@@ -363,8 +366,11 @@ def _explain(ack: Sighting, partition: int | None, topic_leaders: dict[int, Lead
     return UNEXPLAINED
 
 
-def _describe_ack(node: int | None, value: str, offset: int, acks: int) -> str:
+def _describe_ack(produced: Produced, node: int | None, value: str, offset: int, acks: int) -> str:
+    """Only the client knows whether a broker really acknowledged a command's record."""
     broker = "a broker" if node is None else f"broker {node}"
+    if produced.by_command:
+        broker = f"the client reported that {broker}"
     place = f" at offset {offset}" if offset >= 0 else ""
     setting = "all" if acks == ACKS_ALL else acks
     return f"{broker} acknowledged {quote_value(value)}{place} with acks={setting}"

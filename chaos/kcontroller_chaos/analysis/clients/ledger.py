@@ -124,7 +124,9 @@ class Ledger:
             if step["type"] == OK:
                 records[value] = produced, step.get("partition")
                 self._acknowledged[step["topic"]].setdefault(step["workload"], set()).add(value)
-        if not step.get("implied"):
+        if step.get("implied"):
+            self.availability.add_result(step, invoked_us)
+        else:
             self.availability.add(step, invoked_us, by_command=True)
 
     def _place(self, topic: str) -> None:

@@ -17,7 +17,7 @@ def test_a_lost_record_needs_a_cause(place: dict[str, int]) -> None:
     run = Application()
     run.send("b", **place)
     assert run.end(*log("a")).lost() == {"unexplained": 1}
-    assert "acknowledged 'b'" in run.having("violated")[SURVIVE]["seen"]
+    assert "the client reported that a broker acknowledged 'b'" in run.having("violated")[SURVIVE]["seen"]
 
     run = Application()
     run.state(1, [1], bump=0)

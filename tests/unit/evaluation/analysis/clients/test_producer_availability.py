@@ -57,7 +57,7 @@ def test_period_from_ten_seconds_is_missed_without_a_send(sends, to_s, missed):
 
 def test_timeline_has_the_latencies_and_errors_of_each_period():
     sends = send(0.01, 0.02), send(0.02, 0.04), send(0.04, 0.09), send(0.09, 0.15, "fail")
-    assert availability(*sends).spans() == [
+    assert availability(*sends).spans(History(())) == [
         {"from_us": 0, "to_us": 100_000, "ok": 3, "errors": 0, "p50_ms": 20, "max_ms": 50},
         {"from_us": 100_000, "to_us": 200_000, "ok": 0, "errors": 1, "p50_ms": None, "max_ms": None},
     ]
