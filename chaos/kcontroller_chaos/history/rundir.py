@@ -21,8 +21,8 @@ These keys of run.json (docs/4-internals/formats.md) need an explanation:
 - `branch`, `ancestors`: absent without a commit. `branch` is null if unknown. `ancestors` has the first 10 digits of
   the 200 nearest ancestors, separated by spaces, and is empty if git knows none.
 - `edited`: true if a tracked file differed from `commit` outside CI, and otherwise absent.
-- `plan`: only from `campaign run`. All shards share `batch` and `total`; `runs` is this shard's share of
-  `campaigns[campaign]`.
+- `plan`: from `campaign run`, or with `by_pytest` from pytest. All shards share `batch` and `total`; `runs` is this
+  shard's share of `campaigns[campaign]`.
 - `started`, `ended`: UTC; campaign, run id and `started` identify a run across copies.
 - `start`: the origin of run times, as wall-clock and monotonic nanoseconds.
 """

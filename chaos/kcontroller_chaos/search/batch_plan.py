@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos.campaign.seeds import format_seeds
@@ -22,18 +22,38 @@ def batch_plans(
     fail_fast: bool,
 ) -> list[dict[str, Any]]:
     """Returns the plan for the runs of each campaign in `batch`, which has the campaigns and their seeds."""
-    campaigns = [{"name": spec.campaign_name, "seeds": format_seeds(seeds)} for spec, seeds in batch]
     options = [{name: getattr(spec, name) for name in BATCH_OPTIONS} for spec, _ in batch]
+    limit_s = max_seconds if max_seconds is not None and math.isfinite(max_seconds) else None
+    named = [(spec.campaign_name, seeds) for spec, seeds in batch]
+    return _plans(named, options, shard, shards, RunStart.now().wall_ns, max_seconds=limit_s, fail_fast=fail_fast)
+
+
+def session_plans(
+    batch: Sequence[tuple[str, Sequence[int]]], started_ns: int, *, fail_fast: bool
+) -> list[dict[str, Any]]:
+    """The same for a pytest session. `batch` has the name and the selected seeds of each campaign."""
+    options = [{"backend": "pytest", "controllers": None}]  # no command's flags give this id
+    return _plans(batch, options, 1, 1, started_ns, max_seconds=None, fail_fast=fail_fast, by_pytest=True)
+
+
+def _plans(
+    batch: Sequence[tuple[str, Sequence[int]]],
+    options: Sequence[Mapping[str, Any]],
+    shard: int,
+    shards: int,
+    started_ns: int,
+    **more: object,
+) -> list[dict[str, Any]]:
+    campaigns = [{"name": name, "seeds": format_seeds(seeds)} for name, seeds in batch]
     sizes = [len(seeds) for _, seeds in batch]
     common = {
         "batch": batch_id(campaigns, options, shards),
-        "started": utc_timestamp(RunStart.now().wall_ns),
+        "started": utc_timestamp(started_ns),
         "campaigns": campaigns,
         "total": sum(sizes),
         "shard": shard,
         "shards": shards,
-        "max_seconds": max_seconds if max_seconds is not None and math.isfinite(max_seconds) else None,
-        "fail_fast": fail_fast,
+        **more,
     }
     return [common | {"campaign": number, "runs": len(own)} for number, own in enumerate(shares(sizes, shard, shards))]
 

@@ -1,8 +1,8 @@
 """Finds the planned runs that neither the report nor the store has.
 
-A *job* is one call of `campaign run`. Jobs with the same commit, campaigns, seeds and options form one *batch* if they
-belong to the same CI pipeline or, without one, start within 12 hours. A later job can supply the shards that a batch
-lacks. docs/4-internals/trends.md (Missing runs) defines *skipped* runs.
+A *job* is one call of `campaign run`, or one pytest session. Jobs with the same commit, campaigns, seeds and options form
+one *batch* if they belong to the same CI pipeline or, without one, start within 12 hours. A later job can supply the shards
+that a batch lacks. docs/4-internals/trends.md (Missing runs) defines *skipped* runs.
 """
 
 from __future__ import annotations

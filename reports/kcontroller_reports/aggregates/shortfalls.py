@@ -40,7 +40,7 @@ class Shortfall:
 class Alike:
     """The runs of one job and campaign that ended alike, and used the same plugins and limits."""
 
-    batch: str | None  # None unless `campaign run` started them
+    batch: str | None  # None unless `campaign run` or pytest planned them
     planned_us: int | None
     shard: int | None
     pipeline: str | None
@@ -76,7 +76,7 @@ _KEYS = {
     "file": "coalesce(info.campaign.file, campaign)",
     "unfinished": f"{outcome_of(VERDICT)} = 'unfinished'",
     "passed": f"{VERDICT} = 'held' OR {VERDICT} = 'violated' AND result.unexpected <=> 'held'",
-    "usage": f"if(info.plan IS NOT NULL AND {_HAS_NAMED}, {_USAGE}, NULL)",
+    "usage": f"if(info.plan IS NOT NULL AND NOT info.plan.by_pytest <=> true AND {_HAS_NAMED}, {_USAGE}, NULL)",
 }
 
 
@@ -130,7 +130,7 @@ def shortfalls(groups: Sequence[Alike], parts: Sequence[Part]) -> list[Shortfall
 
 
 def _without_plan(groups: Sequence[Alike], *, is_one_night: bool) -> list[Alike]:
-    """Returns the night's runs of hunts and pytest. They record no command, so only a campaign's last one is known."""
+    """Returns the night's runs of hunts and replays. They record no command, so only a campaign's last one is known."""
     if not is_one_night:
         by_campaign = grouped(groups, lambda group: group.campaign).values()
         groups = [max(its, key=lambda group: (group.last_us, group.unfinished)) for its in by_campaign]
