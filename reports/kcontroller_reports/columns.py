@@ -100,3 +100,7 @@ def outcome_of(verdict_sql: str) -> str:
 
 def verdict() -> Column:
     return F.expr(VERDICT)
+
+
+LAPSED = "nullif(concat_ws('; ', result.lapsed), '')"
+"""The known failures that a run would have matched, had their date not passed."""

@@ -218,7 +218,7 @@ def _write_lists(
     new: Location, summary: Summary, remarks: Iterable[str], runs: Iterable[Run], shortfalls: Sequence[Shortfall]
 ) -> Examples:
     """Writes summary.json and junit.xml in one pass over `runs`, and returns the runs to show."""
-    examples = Examples()
+    examples = Examples(summary)
     with (
         local_file(new / SUMMARY) as summary_path,
         local_file(new / JUNIT) as junit_path,

@@ -61,7 +61,13 @@ _OUTAGE = {
     **_strings("fault", "kind", "mode", "partition"),
     **_numbers("outage_us", "from_us"),
     "unfinished": BooleanType(),
+    "until_healed": BooleanType(),
 }
+_CLIENT_EFFECT = _struct(
+    fault=_TEXT,
+    errors=ArrayType(_struct(**_strings("kind", "error"), count=_NUMBER)),
+    **_numbers("slowest_us", "before_us"),
+)
 _FIGURE = {**_strings("label", "unit"), "lower_is_better": BooleanType()}
 _PLUGIN_CALLS = {
     **_strings("name", "reason"),
@@ -98,6 +104,7 @@ RUN_JSON: Final = _struct(
         **_numbers("total", "shard", "shards", "campaign", "runs"),
         max_seconds=DoubleType(),
         fail_fast=BooleanType(),
+        by_pytest=BooleanType(),
     ),
     plugins=ArrayType(_TEXT),
 )
@@ -107,17 +114,21 @@ VERDICTS_JSON: Final = _struct(
     schema=_NUMBER,
     ended=BooleanType(),
     parts=_struct(**dict.fromkeys(PARTS, _struct(verdict=_TEXT, detail=_TEXT, count=_NUMBER, of=_NUMBER))),
-    faults=ArrayType(_struct(id=_TEXT, **FAULT_FIELDS, state=ArrayType(_TEXT))),
+    faults=ArrayType(_struct(id=_TEXT, **FAULT_FIELDS, state=ArrayType(_TEXT), parameters=ArrayType(_TEXT))),
     invariants=ArrayType(INVARIANT_ENTRY),
     elections=ArrayType(_struct(**_ELECTION)),
     recovery=ArrayType(_struct(**_strings("fault", "kind", "mode"), **RECOVERY_FIELDS)),
     figures=MapType(_TEXT, DoubleType()),
-    **dict.fromkeys(("overloaded", "expected", "notes"), ArrayType(_TEXT)),
+    **dict.fromkeys(("overloaded", "expected", "lapsed", "notes"), ArrayType(_TEXT)),
     records=_struct(
-        **_numbers("acknowledged", "lost"), lost_by_cause=MapType(_TEXT, _NUMBER), client_unavailable_s=DoubleType()
+        **_numbers("acknowledged", "lost", "expected", "expected_lost", "abandoned"),
+        lost_by_cause=MapType(_TEXT, _NUMBER),
+        client_unavailable_s=DoubleType(),
     ),
     **_strings("overall", "unexpected", DAMAGED),
-    failovers=ArrayType(_struct(**_strings("fault", "kind", "mode", "path", "outcome"), elapsed_us=_NUMBER)),
+    failovers=ArrayType(
+        _struct(**_strings("fault", "kind", "mode", "path", "outcome"), **_numbers("elapsed_us", "claimed_after_us"))
+    ),
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
     plugin_figures=ArrayType(_struct(name=_TEXT, **_FIGURE)),
     plugin_calls=ArrayType(_struct(**_PLUGIN_CALLS, kind=_TEXT, placed_by_default=_NUMBER)),
@@ -128,6 +139,7 @@ VERDICTS_JSON: Final = _struct(
         request_timeouts_s=ArrayType(DoubleType()),
         session_timeout_s=DoubleType(),
     ),
+    client_effects=ArrayType(_CLIENT_EFFECT),
 )
 
 #: One line of a shard summary (docs/4-internals/formats.md).

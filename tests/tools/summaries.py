@@ -27,7 +27,7 @@ def summary_of(runs: Sequence[Run], **given: Any) -> Summary:
     seeds = sorted({run.seed for run in runs if run.seed is not None})
     distinct = Seeds(len(seeds), min(seeds, default=None), max(seeds, default=None), tuple(seeds[:6]))
     summary = totals([_tally(run) for run in runs], distinct, len(given.get("remarks", ())))
-    examples = Examples()
+    examples = Examples(summary)
     for run in runs:
         examples.add(run)
     given["failures"] = tuple(_with_campaign(failure, runs) for failure in given.get("failures", ()))

@@ -234,10 +234,11 @@ def _failure(row: Row, origins: _Origins, owners: Owners) -> Failure:
     given = {
         **{
             name: row[name]
-            for name in ("cause", "cause_key", "setup_key", "runs", "known", "site", "line", "invocation")
+            for name in ("cause", "cause_key", "setup_key", "runs", "known", "site", "line", "invocation", "lapsed")
         },
         "example": run_of(row["example"]),
-        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected", "known_reason")},
+        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected")},
+        "known_reason": row["known_reason"],
         "parts": row["example"]["parts"].asDict(),
         "faults": tuple(name for _, _, name in applied),
         "consequences": tuple(consequences),

@@ -18,7 +18,7 @@ from kcontroller_reports.aggregates.figures import aggregate, without_numbers
 from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.sites import bug_key, line_sql, own_line_sql, site_sql
-from kcontroller_reports.columns import DETAIL, UNFINISHED, VERDICT
+from kcontroller_reports.columns import DETAIL, LAPSED, UNFINISHED, VERDICT
 from pytest_kcontroller.model.text import json_or_none
 
 SHOWN_PLUGIN_BUGS = 4
@@ -91,7 +91,8 @@ class Failure:
     campaigns: tuple[tuple[str, str, int], ...] = ()  # each campaign's name and file, and its number of these runs
     owner: str | None = None  # the `campaign` of its origin
     since: str | None = None  # the first bad revision, if it has an owner
-    known_reason: str | None = None  # why the example's campaign expects it, and until when
+    known_reason: str | None = None  # why a campaign expects it, and until when
+    lapsed: str | None = None  # the example's known failures whose date has passed
 
     @property
     def timeout_s(self) -> float:
@@ -105,6 +106,11 @@ class Failure:
     @property
     def is_limit(self) -> bool:
         return self.verdict == Outcome.VIOLATED and self.cause in LIMITS_BY_NAME
+
+    @property
+    def place(self) -> str:
+        """Where it occurred. A limit on a total only names its figure, which is no place."""
+        return "" if self.where is None or self.where.startswith("figures.") else self.where
 
     @property
     def key(self) -> tuple[str, ...]:
@@ -181,7 +187,7 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
         keys += ["site", "line", "owner"]
         failed = _with_limits_as_causes(failed)
     details = f"""struct({example} AS example, setup_key, cause, site, line, violations, to_json(result.faults) AS faults,
-        to_json({INVOCATION}) AS invocation)"""
+        to_json({INVOCATION}) AS invocation, {LAPSED} AS lapsed)"""
     counts = "transform(array_distinct(names), name -> struct(name, size(filter(names, one -> one = name)) AS runs))"
     by_file = "transform(array_distinct(files), f -> struct(f.campaign, f.file, size(filter(files, one -> one = f))))"
     previous = "lag(bug) OVER (PARTITION BY setup, verdict, cause_key ORDER BY bug, campaign, seed, run, directory)"
@@ -194,12 +200,20 @@ def failure_rows(runs: DataFrame, example: str, *, by_site: bool = False) -> Dat
         .groupBy(*keys),
         runs="count(*)",
         known=f"count_if({_IS_KNOWN})",
+        known_reason="min(nullif(get(violations, 0).known_reason, ''))",
         names="flatten(collect_list(slice(violations.invariant, 2, 1000)))",
         files="collect_list(struct(coalesce(campaign, '') AS campaign, coalesce(campaign_file, '') AS file))",
         plugin_bugs=f"slice({bugs}, 1, {SHOWN_PLUGIN_BUGS + 1})",
         details=f"min_by({details}, struct({_EXAMPLE_ORDER}))",
     ).selectExpr(
-        "cause_key", "runs", "known", "plugin_bugs", f"{counts} AS later", f"{by_file} AS campaigns", "details.*"
+        "cause_key",
+        "runs",
+        "known",
+        "known_reason",
+        "plugin_bugs",
+        f"{counts} AS later",
+        f"{by_file} AS campaigns",
+        "details.*",
     )
 
 

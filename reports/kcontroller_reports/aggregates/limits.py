@@ -8,7 +8,7 @@ from typing import Literal
 from pyspark.sql import DataFrame
 
 from kcontroller_chaos.campaign.specs import Thresholds
-from kcontroller_chaos.catalogue.limits import LOSS_LIMIT, WRITE_LOSS_LIMIT
+from kcontroller_chaos.catalogue.limits import LOSS_LIMIT, OUTAGE_LIMITS, WRITE_LOSS_LIMIT
 from kcontroller_chaos.evaluation.measuring import MAX_VALUE
 from kcontroller_chaos.znode_invariants import KINDS
 from kcontroller_reports.aggregates.figures import aggregate
@@ -34,6 +34,7 @@ class LimitResult:
     never_exercised: int
     worst: float | None  # of the runs that met or missed it
     total: float | None = None  # of the runs that missed it, also as expected
+    until_healed: bool = False  # whether the worst outage ended with its fault's healing
 
     @property
     def is_minimum(self) -> bool:
@@ -81,6 +82,9 @@ _STATE = """CASE WHEN damage IS NOT NULL OR unfinished THEN 'unknown'
 # The witness has the value even if the figure is null, as for a recovery without an end. A plugin may replace a figure.
 _VALUE = """coalesce(achieved, double(get_json_object(entry.witness, '$.value')),
     if(array_contains(result.plugin_figures.name, substr(name, 5)), NULL, result.figures[substr(name, 5)]))"""
+_KEPT = ("setup", "campaign", "by_default", "state", "value")
+_UNTIL_HEALED = f"""name IN {tuple(OUTAGE_LIMITS)}
+    AND array_max(transform(result.outages.longest, o -> struct(o.outage_us, o.until_healed))).until_healed"""
 
 
 def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
@@ -95,7 +99,7 @@ def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
         .selectExpr("*", f"{_COUNT} AS achieved", f"{_APPLIES} AS applies")
         .selectExpr("*", "get(filter(result.invariants, i -> i.name = name), 0) AS entry")
         .selectExpr("*", f"{_STATE} AS state", f"{_VALUE} AS value")
-        .selectExpr("setup", "campaign", "name AS limit", "coalesce(bound, 0) AS bound", "by_default", "state", "value")
+        .selectExpr(*_KEPT, "name AS limit", "coalesce(bound, 0) AS bound", f"{_UNTIL_HEALED} AS until_healed")
     )
     measured = f"if(state IN ('met', 'missed', 'known') AND abs(value) <= {MAX_VALUE}, value, NULL)"
     rows = aggregate(
@@ -104,6 +108,7 @@ def limit_results(runs: DataFrame) -> tuple[LimitResult, ...]:
         **{state: f"count_if(state = '{state}')" for state in ("met", "missed", "known", "unknown", "never_exercised")},
         worst=f"if(startswith(limit, 'max_'), max({measured}), min({measured}))",
         total=f"sum(if(state = 'met', NULL, {measured}))",
+        until_healed=f"max(struct({measured} AS value, until_healed)).until_healed <=> true",
     )
     rows = rows.where("NOT by_default OR missed + known > 0").drop("by_default")
     return tuple(LimitResult(**row.asDict()) for row in sorted(rows.collect(), key=lambda row: row[:4]))

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import fields, replace
+from functools import partial
 
 from pyspark.sql import DataFrame, Row
 
 from kcontroller_chaos.campaign.builtin import PREFIX
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.history.former import MISSPELT_CHECK
+from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import (
     FAILING,
@@ -21,13 +23,14 @@ from kcontroller_reports.aggregates.summary import (
     Summary,
 )
 from kcontroller_reports.aggregates.totals import COUNTS
+from kcontroller_reports.columns import LAPSED
 from kcontroller_reports.schemas import PARTS
 from kcontroller_reports.tables import RUN_ORDER
 
 _DERIVED = {
     "parts": f"struct({', '.join(PARTS)})",
     "coverage": f"struct({', '.join(COUNTS)})",
-    "reason": "coalesce(damage, detail)",
+    "reason": f"nullif(concat_ws('; ', coalesce(damage, detail), 'no longer a known failure: ' || {LAPSED}), '')",
     "longest_outage_us": "array_max(result.outages.longest.outage_us)",
     # An older store lacks `plugins`. An installed plugin's version is a distribution, a space and a number.
     "plugin_modules": """array_compact(coalesce(info.plugins,
@@ -59,20 +62,22 @@ def all_remarks(rows: DataFrame) -> Iterator[str]:
     return (message for row in noted.toLocalIterator() for message in row["messages"])
 
 
-def example_rank(run: Run) -> tuple[bool, str, bool, int, int]:
+def example_rank(run: Run, current: Collection[str]) -> tuple[bool, bool, str, bool, int, int]:
     """Ranks highest a run with a directory, which has the timeline.
 
-    Then it prefers the latest day, a user's campaign, the longest outage and the most faults.
+    Then it prefers the `current` setups, the latest day, a user's campaign, the longest outage and the most faults.
     """
     day = (run.started or "")[:10]
     is_own = not (run.campaign_file or "").startswith(PREFIX)
-    return run.location is not None, day, is_own, run.longest_outage_us or 0, run.coverage.get("injected_count") or 0
+    faults = run.coverage.get("injected_count") or 0
+    return run.location is not None, run.setup in current, day, is_own, run.longest_outage_us or 0, faults
 
 
 class Examples:
     """Selects the runs that the page shows. Runs must be added in order."""
 
-    def __init__(self) -> None:
+    def __init__(self, summary: Summary) -> None:
+        self._rank = partial(example_rank, current={setup.name for setup in current_setups(summary)})
         self._by_outcome: dict[str, list[Run]] = {outcome: [] for outcome in OUTCOMES}
         self._noted: list[Run] = []
         self._held: dict[str, Run] = {}
@@ -90,9 +95,9 @@ class Examples:
     def _add_held(self, run: Run) -> None:
         """Keeps the best run of each campaign, for the campaigns with the best runs. The earlier run wins a tie."""
         kept = self._held.get(run.campaign, run)
-        self._held[run.campaign] = max(kept, run, key=example_rank)
+        self._held[run.campaign] = max(kept, run, key=self._rank)
         if len(self._held) > SHOWN_HELD_RUNS:
-            lowest = min(reversed(self._held.values()), key=example_rank)
+            lowest = min(reversed(self._held.values()), key=self._rank)
             del self._held[lowest.campaign]
 
     def added_to(self, summary: Summary, of_failures: Sequence[Run]) -> Summary:

@@ -1,4 +1,4 @@
-"""Finds the longest outage during each kind of fault, from `outages` in verdicts.json. No row mixes setups."""
+"""Sums up what clients met during each kind of fault, from `outages` and `client_effects`. No row mixes setups."""
 
 from __future__ import annotations
 
@@ -12,8 +12,15 @@ from kcontroller_reports.aggregates.figures import aggregate
 
 
 @dataclass(frozen=True, slots=True)
+class ClientErrors:
+    kind: str  # failed, rejected or unanswered
+    error: str  # empty if it has no name
+    count: int
+
+
+@dataclass(frozen=True, slots=True)
 class FaultOutage:
-    """The longest outage during one kind of fault, or outside all faults if `fault` is None."""
+    """What clients met during one kind of fault, or the longest outage outside all faults if `fault` is None."""
 
     setup: str
     fault: str | None
@@ -22,6 +29,13 @@ class FaultOutage:
     longest_us: int | None = None  # 0 if there was no outage, and None if it was not measured
     unfinished: bool = False  # whether the longest one lasted until its run's end
     partition: str | None = None
+    until_healed: bool = False  # whether the longest one ended with its fault's healing
+    parameters: tuple[str, ...] = ()  # each distinct `NAME=VALUE`
+    recorded: int = 0  # the faults whose runs recorded errors and latency
+    with_writes: int = 0  # those of them during which a write was in progress
+    errors: tuple[ClientErrors, ...] = ()  # the most frequent first
+    slowest_us: int | None = None
+    before_us: int | None = None  # the usual latency before the fault that had the slowest write
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,12 +73,15 @@ class Outages:
 
 _APPLIED = """array_distinct(transform(
     filter(result.faults, f -> f.id IS NOT NULL AND f.applied_us IS NOT NULL),
-    f -> named_struct('id', f.id, 'fault', concat_ws(':', f.kind, f.mode))))"""
+    f -> named_struct('id', f.id, 'fault', concat_ws(':', f.kind, f.mode), 'parameters', f.parameters)))"""
 # Each run has one row without a fault. It gets the outage outside all faults, and counts the run.
-_NO_FAULT = "array(named_struct('id', '', 'fault', string(NULL)))"
+_NO_FAULT = "array(named_struct('id', '', 'fault', string(NULL), 'parameters', array('')))"
 _NOT_KNOWN = -1
 """Stands for a timeout that was not stored, because Spark's sets omit nulls."""
 _REQUEST_TIMEOUTS = f"transform(coalesce(request_timeouts_s, array(NULL)), s -> coalesce(s, {_NOT_KNOWN}))"
+_ERROR_SUMS = """transform(slice(array_distinct(transform(errors, e -> struct(e.kind, e.error))), 1, 100), name -> struct(
+    name.kind, name.error, aggregate(filter(errors, e -> e.kind = name.kind AND e.error = name.error), 0L,
+    (total, e) -> try_add(total, e.count)) AS count))"""
 _TOTAL_S = "coalesce(result.records.client_unavailable_s, result.figures.client_unavailable_s)"
 
 
@@ -76,17 +93,25 @@ def summarize_outages(runs: DataFrame) -> Outages:
         "info.versions.kafka IS NOT NULL AS is_apache_kafka",
         "result.outages.*",
         "transform(result.outages.longest, o -> coalesce(o.fault, '')) AS ids",
+        "result.client_effects",
         f"if(result.outages IS NULL AND abs({_TOTAL_S}) <= {MAX_VALUE}, {_TOTAL_S}, NULL) AS total_s",
         f"concat({_NO_FAULT}, coalesce({_APPLIED}, array())) AS faults",
     )
     per_fault = per_run.selectExpr("*", "inline(faults)").selectExpr(
-        "*", "get(longest, int(array_position(ids, id)) - 1) AS o"
+        "*",
+        "get(longest, int(array_position(ids, id)) - 1) AS o",
+        "get(client_effects, int(array_position(client_effects.fault, id)) - 1) AS effect",
     )
-    rows = aggregate(
+    groups = aggregate(
         per_fault.groupBy("setup", "fault"),
         n="count(*)",
         measured="count(o.outage_us)",
-        worst="max(struct(o.outage_us, o.unfinished, o.partition))",
+        worst="max(struct(o.outage_us, o.unfinished, o.until_healed, o.partition))",
+        parameters="array_distinct(flatten(collect_set(parameters)))",
+        recorded="count(effect)",
+        with_writes="count(effect.errors)",
+        errors="flatten(collect_list(effect.errors))",
+        slowest="max(struct(effect.slowest_us, effect.before_us))",
         is_service="any(is_service)",
         is_apache_kafka="any(is_apache_kafka)",
         with_outages="count(longest)",
@@ -97,7 +122,8 @@ def summarize_outages(runs: DataFrame) -> Outages:
         idle_topics="array_distinct(flatten(collect_set(if(fault IS NULL, topics_without_producer, NULL))))",
         request_timeouts_s=f"flatten(collect_set(if(longest IS NULL, NULL, {_REQUEST_TIMEOUTS})))",
         session_timeouts_s=f"collect_set(if(longest IS NULL, NULL, coalesce(session_timeout_s, {_NOT_KNOWN})))",
-    ).collect()
+    )
+    rows = groups.selectExpr("* EXCEPT (errors)", f"{_ERROR_SUMS} AS errors").collect()
     rows.sort(key=lambda row: (row["setup"], row["fault"] or ""))
     return Outages(
         by_fault=tuple(_fault_outage(row) for row in rows if row["fault"] is not None or row["measured"]),
@@ -107,6 +133,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
 
 def _fault_outage(row: Row) -> FaultOutage:
     is_fault = row["fault"] is not None
+    errors = [ClientErrors(*entry) for entry in row["errors"] if None not in entry]
     return FaultOutage(
         setup=row["setup"],
         fault=row["fault"],
@@ -115,6 +142,13 @@ def _fault_outage(row: Row) -> FaultOutage:
         longest_us=row["worst"]["outage_us"],
         unfinished=bool(row["worst"]["unfinished"]),
         partition=row["worst"]["partition"],
+        until_healed=bool(row["worst"]["until_healed"]),
+        parameters=tuple(sorted(filter(None, row["parameters"]))),
+        recorded=row["recorded"],
+        with_writes=row["with_writes"],
+        errors=tuple(sorted(errors, key=lambda entry: (-entry.count, entry.kind, entry.error))),
+        slowest_us=row["slowest"]["slowest_us"],
+        before_us=row["slowest"]["before_us"],
     )
 
 

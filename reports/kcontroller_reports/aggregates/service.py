@@ -31,6 +31,7 @@ class Failovers:
     p95_us: float | None
     p99_us: float | None
     max_us: float | None
+    claimed_max_us: int | None = None  # the longest time until a successor said that it leads
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,13 +77,14 @@ def summarize_service(runs: DataFrame) -> Service:
 def _failovers(runs: DataFrame) -> tuple[Failovers, ...]:
     took = "CASE outcome WHEN 'kept' THEN NULL WHEN 'unfinished' THEN double('inf') ELSE double(elapsed_us) END"
     entries = runs.selectExpr(*_KEY, "inline(result.failovers)").selectExpr(
-        *_KEY, f"{FAULT_NAME} AS fault", "outcome", f"{took} AS took"
+        *_KEY, f"{FAULT_NAME} AS fault", "outcome", "claimed_after_us", f"{took} AS took"
     )
     groups = aggregate(
         entries.groupBy(*_KEY, "fault"),
         n="count(took)",
         not_ended="count_if(outcome = 'unfinished')",
         kept="count_if(outcome = 'kept')",
+        claimed_max_us="max(claimed_after_us)",
         all_times="sort_array(collect_list(took))",
     )
     rows = (Failovers(**row.asDict()) for row in with_percentiles(groups).drop("times").collect())

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.destination import CAMPAIGNS
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.runtime.platforms import relative_path
 
 
 def with_portable_campaigns(summary: Summary, new: Location, out: Location) -> Summary:
@@ -48,7 +48,5 @@ def _copy(failure: Failure, new: Location, out: Location) -> str | None:
 
 
 def _folder(out: Location) -> str:
-    """Returns the report's path from the current directory, or only its name if it is elsewhere."""
-    if out.local and os.pardir not in (relative := Path(os.path.relpath(out.local))).parts:
-        return relative.as_posix()
-    return out.name
+    """Returns the report's path from the current directory, or only its name if it is at a URL."""
+    return relative_path(out.local, Path.cwd()) if out.local else out.name

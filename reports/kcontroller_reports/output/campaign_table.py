@@ -76,7 +76,7 @@ class Campaigns:
 
 
 def build_campaigns(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> Campaigns:
-    """Returns the table of the current setups: the rows that fail the job, then the user's others, warnings first."""
+    """Returns the table of the current setups: the rows that fail the job, red ones first, then the user's others."""
     rows = current_campaigns(summary)
     own = [row for row in rows if not row.is_builtin]
     builtin = _by_command([row for row in rows if row.is_builtin])
@@ -86,7 +86,7 @@ def build_campaigns(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> C
     lines.sort(key=lambda line: not line.warns)
     lines += [CampaignLine(row.title, shown_setups[row.key], runs[row.key]) for row in builtin]
     lines += _absent(rows, shortfalls)
-    lines.sort(key=lambda line: not line.fails_job)
+    lines.sort(key=lambda line: (not line.fails_job, line.runs.style != "violated"))
 
     setups = _setup_labels(rows)
     names = {row.key: shorten(row.title, 80) + (f" ({setups[row.key]})" if setups[row.key] else "") for row in rows}
@@ -198,7 +198,7 @@ def _outage(view: Summary, limits: Sequence[LimitResult]) -> Cell:
     measured = [outage for outage in by_fault if outage.longest_us is not None]
     if not measured:
         return _NOT_MEASURED
-    worst = max(measured, key=lambda outage: (outage.longest_us, outage.unfinished))
+    worst = max(measured, key=lambda outage: (outage.longest_us, outage.unfinished, outage.until_healed))
     longest_s = (worst.longest_us or 0) / 1e6
     text = outage_length(worst) if longest_s else "none"
     for limit in limits:
@@ -217,6 +217,11 @@ def _lost(view: Summary, limits: Sequence[LimitResult]) -> Cell:
     acknowledged = sum(entry.acknowledged for entry in sums)
     lost = sum(map(count_lost, sums))
     counted = sum(entry.runs - entry.uncounted for entry in sums)
+    if messages := sum(entry.expected_lost or 0 for entry in view.records):
+        expected = sum(entry.expected for entry in view.records)
+        return Cell(f"{messages:,} of {expected:,} expected", "violated")
+    if any(entry.expected and entry.expected_lost is None for entry in view.records) and not lost:
+        return Cell("unknown", "unknown")
     if lost:
         style = "violated" if any(limit.missed for limit in limits) else "unknown"
         return Cell(f"{'at least ' if counted < view.total else ''}{lost:,} of {acknowledged:,}", style)

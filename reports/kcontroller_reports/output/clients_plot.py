@@ -75,7 +75,7 @@ def _draw_latency(axes: Axes, buckets: Sequence[Requests]) -> None:
 
 
 def _draw_errors(axes: Axes, buckets: Sequence[Requests]) -> None:
-    counts = [bucket.errors for bucket in buckets]
+    counts = [max(bucket.errors, bucket.rejected) for bucket in buckets]  # a rejected request may also fail its write
     axes.stairs(*_steps(buckets, [count or None for count in counts]), fill=True, color=VIOLATED, linewidth=0)
     axes.set_ylim(0, max(1, *counts))
     axes.set_yticks([0, max(1, *counts)])

@@ -1,4 +1,4 @@
-"""The first screen's account of what clients saw: the outages during each kind of fault, and the lost records."""
+"""The first screen's account of what clients saw during each kind of fault, and of the lost records."""
 
 from __future__ import annotations
 
@@ -6,11 +6,14 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options, with_setup
+from kcontroller_reports.output import fault_cells
+from kcontroller_reports.output.limit_cells import UNTIL_HEALED
 from kcontroller_reports.output.loss_lines import loss_lines
 from kcontroller_reports.output.setup_labels import with_chosen_labels
 from kcontroller_reports.output.summary_tables import NO_END_NOTE
@@ -52,7 +55,7 @@ def build_impact(summary: Summary) -> Impact:
     labels = {setup.name: with_plain_options(setup.label) for setup in setups}
     coverage = [entry for entry in summary.outages.coverage if entry.setup in labels]
     rows = sorted(_rows(summary, labels), key=_rank)
-    table = _table(rows, labels, has_outages=any(entry.measured for entry in coverage))
+    table = _table(rows, labels, coverage)
     others = rows[SHOWN_FAULTS:]
     losses = loss_lines(summary, labels)
     if len(losses) > _SHOWN_LINES:
@@ -94,24 +97,34 @@ def _rows(summary: Summary, labels: Mapping[str, str]) -> Iterator[_Row]:
         if not changes or outage.setup in untimed:
             yield _Row(outage, "", "", 0)
         elif is_service:
-            yield _Row(outage, "", seconds(longest_us) or "no failover", longest_us or 0)
+            claimed_us = max((row.claimed_max_us or 0 for row in failovers[key]), default=0)
+            late = f", successor leads after {seconds(claimed_us)}" if claimed_us > (longest_us or math.inf) else ""
+            yield _Row(outage, "", (seconds(longest_us) or "no failover") + late, longest_us or 0)
         else:
             yield _Row(outage, seconds(longest_us) or "no election", "", longest_us or 0)
 
 
-def _rank(row: _Row) -> tuple[int, bool, float]:
-    """Orders outages first, then the faults that may have had one, and then those that had none."""
+def _rank(row: _Row) -> tuple[int, bool, bool, float]:
+    """Orders outages first, then errors, then the faults that may have had an outage."""
     outage = row.outage
-    return -(outage.longest_us or 0), outage.measured == outage.applied, -row.leader_change_us
+    return -(outage.longest_us or 0), not outage.errors, outage.measured == outage.applied, -row.leader_change_us
 
 
-def _table(rows: Sequence[_Row], labels: Mapping[str, str], *, has_outages: bool) -> Table:
+def _has_clients(rows: Sequence[_Row], coverage: Sequence[OutageCoverage]) -> bool:
+    return any(entry.measured or entry.only_total for entry in coverage) or any(row.outage.recorded for row in rows)
+
+
+def _table(rows: Sequence[_Row], labels: Mapping[str, str], coverage: Sequence[OutageCoverage]) -> Table:
     columns = [
         shown("fault", lambda row: _fault_cell(row.outage.fault), "first"),
+        shown("parameters", lambda row: fault_cells.parameters_text(row.outage), "soft"),
         shown("applied", lambda row: nonzero(row.outage.applied), "number"),
     ]
-    if has_outages:
+    if any(entry.measured for entry in coverage):
         columns.append(shown("longest outage", lambda row: _outage_cell(row.outage), "number"))
+    if _has_clients(rows, coverage):
+        columns.append(shown("errors", lambda row: fault_cells.errors_cell(row.outage), "labelled"))
+        columns.append(shown("slowest write", lambda row: fault_cells.latency_cell(row.outage), "number"))
     columns += [
         shown("longest election", lambda row: row.election, "number"),
         shown("longest failover", lambda row: row.failover, "number"),
@@ -136,7 +149,9 @@ def _outage_cell(outage: FaultOutage) -> Cell:
 def outage_length(outage: FaultOutage, exact: str = "") -> str:
     """Returns `7.9 s` or `at least 7.9 s`. `exact` replaces the rounded time."""
     time = exact or _rounded(outage.longest_us or 0)
-    return f"at least {time}" if outage.unfinished else time
+    if outage.unfinished:
+        return f"at least {time}"
+    return time + (UNTIL_HEALED if outage.until_healed else "")
 
 
 def _rounded(us: int) -> str:
@@ -156,6 +171,8 @@ def _longest(rows: Sequence[_Row], labels: Mapping[str, str]) -> Iterator[str]:
     when = f"during {abridge(faults, limit=SHOWN_FAULTS)}" if faults else _OUTSIDE
     title = with_setup("Longest outage", labels[worst.setup])
     end = " They had not resumed when the run ended." if worst.unfinished else ""
+    if worst.until_healed:
+        end = " Healing ended it, so a longer fault may cause a longer outage."
     yield f"{title}: writes to {worst.partition} stopped for {outage_length(worst)} {when}.{end}"
 
 
@@ -196,7 +213,10 @@ def _definitions(rows: Sequence[_Row], coverage: Sequence[OutageCoverage]) -> It
     if rows and any(entry.measured for entry in coverage):
         resolution_us = max(entry.resolution_us or 0 for entry in coverage)
         accuracy = f", to within {_rounded(resolution_us)}" if resolution_us else ""
-        yield f"An outage is a producer's wait for an acknowledgement{accuracy}."
+        threshold = f"A wait of up to {SLOW_ACK_US / 1e6:g} s without a failure is none."
+        yield f"An outage is a producer's wait for an acknowledgement{accuracy}. {threshold}"
+    if any(row.outage.with_writes for row in rows):
+        yield fault_cells.DEFINITION
     if any(row.election for row in rows):
         yield _ELECTION
     if any(row.election and math.isinf(row.leader_change_us) for row in rows):

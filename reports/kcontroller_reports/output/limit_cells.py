@@ -15,6 +15,7 @@ LIMIT_MARKS = {
     "missed": ("✗", "violated"), "unknown": ("?", "unknown"), "not measured": ("?", "unknown"),
     "known": ("≈", "known"), "met": ("✓", "held"),
 }  # fmt: skip
+UNTIL_HEALED = " (until its fault was healed)"
 _TIME_UNITS = {limit.name: f" {limit.unit}" for limit in LIMITS if limit.unit in ("ms", "s")}
 
 
@@ -34,7 +35,8 @@ def worst_text(row: LimitResult) -> str:
     """Returns the worst value, or why there is none."""
     if row.worst is None:
         return "not recorded" if row.met else "not measured"
-    return amount_text(row, rounded_beside(row.worst, row.bound))
+    remark = UNTIL_HEALED if row.until_healed and row.result == "met" else ""
+    return amount_text(row, rounded_beside(row.worst, row.bound)) + remark
 
 
 def runs_text(row: LimitResult) -> str:

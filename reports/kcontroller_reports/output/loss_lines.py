@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
 from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED
+from kcontroller_chaos.evaluation.figures import ANOMALY_WORDS
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.service import Writes
@@ -14,7 +16,8 @@ from kcontroller_reports.output.table import Cell
 from pytest_kcontroller.model.wording import pluralize
 
 _LIMIT = "max_records_lost"
-_WORST_FIRST = ("violated", "unknown", "")
+_WORST_FIRST = ("violated", "unknown", "remark", "")
+_ANOMALIES = {"abandoned": "failed and never repeated", **ANOMALY_WORDS}
 
 
 def loss_lines(summary: Summary, labels: Mapping[str, str]) -> list[Cell]:
@@ -28,8 +31,9 @@ def loss_lines(summary: Summary, labels: Mapping[str, str]) -> list[Cell]:
     for setup, writes in grouped(summary.service.writes, lambda row: row.setup).items():
         if setup in labels:
             lost = sum(row.lost for row in writes)
-            text = f"{with_setup('Writes', labels[setup])}: {_counts(writes, lost)}."
-            lines.append(Cell(text, "unknown" if lost else ""))
+            others = _anomalies({name: sum(getattr(row, name) or 0 for row in writes) for name in ANOMALIES})
+            text = f"{with_setup('Writes', labels[setup])}: {_counts(writes, lost)}{others}."
+            lines.append(Cell(text, "unknown" if lost else "remark" if others else ""))
     return sorted(lines, key=lambda line: _WORST_FIRST.index(line.style))
 
 
@@ -40,9 +44,14 @@ def count_lost(sums: Records | Writes) -> int:
 
 def _records_line(records: Records, label: str, *, over_limit: bool) -> Cell:
     lost = count_lost(records)
-    text = f"{with_setup('Records', label)}: {_counts([records], lost)}."
+    others = _anomalies(records.anomalies)
+    text = f"{with_setup('Records', label)}: {_counts([records], lost)}{others}."
+    if records.expected:
+        loss = "losses unknown" if records.expected_lost is None else f"{records.expected_lost:,} lost"
+        text += f" Messages: {records.expected:,} expected, {loss}."
     if not lost:
-        return Cell(text)
+        lacks_messages = records.expected and records.expected_lost != 0
+        return Cell(text, "unknown" if lacks_messages else "remark" if others else "")
     allowed = {cause: count for cause, count in records.lost_by_cause.items() if cause != UNEXPLAINED}
     forbidden = lost - sum(allowed.values())
     causes = ", ".join(allowed)
@@ -55,6 +64,10 @@ def _records_line(records: Records, label: str, *, over_limit: bool) -> Cell:
     if over_limit:
         text += f" The limit {_LIMIT} was exceeded."
     return Cell(text, "violated" if forbidden or over_limit else "unknown")
+
+
+def _anomalies(counts: Mapping[str, int]) -> str:
+    return "".join(f", {count:,} {_ANOMALIES[name]}" for name, count in counts.items() if count)
 
 
 def _counts(rows: Sequence[Records | Writes], lost: int) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
 
 from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
 from kcontroller_reports.aggregates.groups import grouped
@@ -186,7 +187,7 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(3, "changes", wrap(line, width))
     for note in overview.campaigns.notes if overview.campaigns else ():
         yield Block(4, "notes on campaigns", wrap(note.text, width))
-    yield from _table_blocks("met limits", overview.limits)
+    yield from _table_blocks("met limits", overview.limits, width)
     yield from _impact_blocks(overview.impact, width)
     for plugin in overview.plugin_lines.rows:
         lines = wrap(plugin.text, width)
@@ -194,7 +195,7 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     if overview.campaigns:
         return
     if 1 < len(overview.setups.rows) <= SHOWN_SETUPS:
-        yield Block(6, "setups", table(overview.setups, without="tested"))
+        yield Block(6, "setups", [*chain(*table(overview.setups, width, without="tested"))])
     for number, (setup, coverage) in enumerate(overview.coverage):
         text = f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}"
         yield Block(9 if number else 7, "coverage", wrap(text, width))
@@ -202,12 +203,12 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
 
 def _campaign_blocks(campaigns: Campaigns, width: int) -> Iterator[Block]:
     """Yields a block for each row, the first with the titles. A passing row needs the row above it."""
-    titles, *texts = table(campaigns.table, without=OTHER_LIMITS)
+    titles, *texts = table(campaigns.table, width, without=OTHER_LIMITS)
     for number, (line, text) in enumerate(zip(campaigns.table.rows, texts, strict=True)):
         others = (limit.text for limit in line.other_limits if not line.warns or limit.style != "held")
-        lines = [text, *_indented(others, width, most=1)]  # they would not fit beside the row
+        lines = [*text, *_indented(others, width, most=1)]  # they would not fit beside the row
         rank, topic = (2, _WARNINGS["campaigns"]) if line.warns else (3, _OTHER_CAMPAIGNS)
-        yield Block(rank, topic, lines, continues=not line.warns) if number else Block(0, topic, [titles, *lines])
+        yield Block(rank, topic, lines, continues=not line.warns) if number else Block(0, topic, [*titles, *lines])
 
 
 def _impact_blocks(impact: Impact, width: int) -> Iterator[Block]:
@@ -215,19 +216,19 @@ def _impact_blocks(impact: Impact, width: int) -> Iterator[Block]:
         yield Block(4, "outages", wrap(line, width))
     for loss in impact.losses:
         yield Block(4, "records", wrap(loss.text, width))
-    yield Block(5, "faults", table(impact.worst))
+    yield Block(5, "faults", [*chain(*table(impact.worst, width, without="parameters"))])
     yield Block(8, "definitions", wrap(" ".join(impact.definitions), width, indent=0, most=6), continues=True)
     for line in impact.gaps:
         yield Block(4, "outages", wrap(line, width))
 
 
-def _table_blocks(topic: str, content: Table) -> Iterator[Block]:
+def _table_blocks(topic: str, content: Table, width: int) -> Iterator[Block]:
     """Yields a block for each row. The first one has the titles."""
     if not content.rows:
         return
-    titles, *lines = table(content)
+    titles, *lines = table(content, width)
     for number, (row, line) in enumerate(zip(content.rows, lines, strict=True)):
-        text = [line] if number else [titles, line]
+        text = line if number else [*titles, *line]
         if content.warns(row):
             yield Block(3, _WARNINGS[topic], text)
         else:

@@ -13,6 +13,7 @@ from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
 FAILURES = "failures"
 """The topic that the last line names first."""
+_NAME_STYLES = frozenset(("first", "name", "soft"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,17 +78,30 @@ def wrap(text: str, width: int, indent: int = 2, most: int = 2) -> list[str]:
     return [shorten_words(line, width) for line in lines]
 
 
-def table(content: Table, without: str = "") -> list[str]:
-    """Returns aligned lines, without the column that has this title."""
+def table(content: Table, width: int, without: str = "") -> list[list[str]]:
+    """Returns the lines of the titles and of each row, without the column that has this title. Only names are shortened.
+
+    If aligned columns are too wide, there are no titles, and each row is a wrapped list of its cells.
+    """
     grid = content.grid(len(content.rows))
+    kept = [(index, column) for index, column in enumerate(grid.columns) if column.title != without]
     columns = []
-    for index, column in enumerate(grid.columns):
-        texts = [column.title, *(shorten(row[index].text, 50) for row in grid.rows)]
+    for index, column in kept:
+        is_name = bool(_NAME_STYLES.intersection(column.style.split()))
+        texts = [column.title, *(shorten(row[index].text, 50 if is_name else MAX_LENGTH) for row in grid.rows)]
         align = str.rjust if column.numeric else str.ljust
-        width = max(map(len, texts))
-        if column.title != without:
-            columns.append([align(text, width) for text in texts])
-    return [f"  {'  '.join(row)}".rstrip() for row in zip(*columns, strict=True)]
+        columns.append([align(text, max(map(len, texts))) for text in texts])
+    rows = list(zip(*columns, strict=True))
+    aligned = [f"  {'  '.join(row)}".rstrip() for row in rows]
+    if all(len(line) <= width for line in aligned):
+        return [[line] for line in aligned]
+    return [[], *(wrap(_as_list(rows[0], row), width, indent=5, most=4) for row in rows[1:])]
+
+
+def _as_list(titles: Sequence[str], cells: Sequence[str]) -> str:
+    name, *others = map(str.strip, cells)
+    labelled = [f"{title.strip()}: {cell}" for title, cell in zip(titles[1:], others, strict=True) if cell]
+    return "  " + " · ".join([name, *labelled])
 
 
 def _safe(line: str) -> str:

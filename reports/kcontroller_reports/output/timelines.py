@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
@@ -24,6 +25,11 @@ MAX_SPANS = 2_000
 _MAX_INTERVALS = 200
 _MAX_BYTES = 32 * 1024 * 1024
 _STATE_PATH = re.compile(r"/brokers/topics/([^/]+)/partitions/(\d+)/state")
+_LIMITS_ON_TOTALS = {limit.name for limit in LIMITS} - {
+    "max_recovery_ms",
+    "max_failover_ms",
+    "max_leaderless_partition_s",
+}
 _NO_FILE = "there is no timeline.json: the run was killed before it was evaluated, or predates timelines"
 
 
@@ -90,6 +96,7 @@ class Requests(Span):
     errors: int
     p50_ms: float | None
     max_ms: float | None
+    rejected: int = 0  # by a fault on Produce
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +143,12 @@ class Timeline:
     @property
     def failed_partitions(self) -> list[str]:
         return list(dict.fromkeys(window.partition for window in self.windows if window.partition))
+
+    @property
+    def marks_us(self) -> list[int]:
+        """When each violation began. A limit on a total has no such time."""
+        violations = [window for window in self.windows if window.about == "invariant"]
+        return [window.at_us for window in violations if window.partition or window.name not in _LIMITS_ON_TOTALS]
 
     def window(self, about: str, name: str) -> Window | None:
         return next((window for window in self.windows if (window.about, window.name) == (about, name)), None)
@@ -262,7 +275,9 @@ def _fault(row: Mapping[str, Any], last: int) -> Fault | None:
 
 def _requests(row: Mapping[str, Any], last: int) -> Requests:
     p50_ms, max_ms = (None if row[name] is None else _number(row[name]) for name in ("p50_ms", "max_ms"))
-    return Requests(*_span(row, last), _int(row["ok"]), _int(row["errors"]), p50_ms, max_ms)
+    return Requests(
+        *_span(row, last), _int(row["ok"]), _int(row["errors"]), p50_ms, max_ms, _int(row.get("rejected", 0))
+    )
 
 
 def _window(row: Mapping[str, Any]) -> Window:

@@ -48,3 +48,16 @@ def test_a_failure_of_two_campaigns_counts_the_runs_of_each():
     runs = (replace(RUN, verdict="violated"), replace(EXPLORE, verdict="violated"), EXPLORE, PLUGINS)
     (shown,) = build_overview(summary(runs, (failure,))).failures
     assert shown.frequency == "in 1 of 1 run of smoke, 1 of 2 runs of builtin:explore"
+
+
+def test_a_narrow_terminal_shortens_no_count_and_keeps_its_width():
+    verdicts = ["violated", *["unknown"] * 13, "held"]
+    runs = [replace(RUN, campaign="a-campaign-with-a-rather-long-name", verdict=verdict) for verdict in verdicts]
+    text = overview_text(build_overview(summary((*runs, EXPLORE))), width=80)
+    assert "1 of 15 runs violated, 13 unknown, 1 held" in " ".join(text.split())
+    assert max(map(len, text.splitlines())) <= 80
+
+
+def test_a_violated_campaign_stands_above_an_unknown_one():
+    runs = replace(RUN, campaign="a", verdict="unknown"), replace(RUN, campaign="b", verdict="violated")
+    assert [line.title for line in build_overview(summary(runs)).campaigns.table.rows] == ["b", "a"]

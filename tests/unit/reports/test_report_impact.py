@@ -52,10 +52,8 @@ def test_the_fault_that_stopped_writes_precedes_the_longest_election():
 
     for text in first_screens(content):
         assert "Longest outage: writes to orders-0 stopped for 7.9 s during pause." in text
-        assert (
-            "fault applied longest outage longest election "
-            "pause 3 7.9 s no election kill 2 not measured network partition:zookeeper 3 none 9 ms"
-        ) in text
+        assert re.search(r"pause .*7\.9 s .*no election kill .*not measured .*partition:zookeeper .*none .*9 ms", text)
+        assert text.count("not recorded") == 6, "the errors and the latency of each fault"
         assert "excludes the session timeout" in text
         assert "Outages were not measured" not in text
     document = json.loads(json_of(content.runs, content))

@@ -94,6 +94,17 @@ def test_a_fixed_failure_is_in_the_past_and_listed_once() -> None:
     assert "200 setups" in page and "Earlier failures" in page and ">Open failures</h2>" not in page
 
 
+def test_the_title_and_the_example_are_those_of_the_last_tested_commit() -> None:
+    runs = [replace(night(number), started=f"2026-01-02T0{number}:00:00.000Z") for number in range(3)]
+    runs[0] = replace(runs[0], longest_outage_us=9_000_000)
+    runs[1] = replace(runs[1], verdict="violated")
+    content = summary(tuple(runs), (failure_in(runs[1], "fixed"),))
+
+    title = page_html(content, build_overview(content)).partition("<title>")[2].partition("</title>")[0]
+    assert title.endswith("1 of 1 run held")
+    assert [run.commit for run in content.plotted if run.verdict == "held"] == [runs[2].commit]
+
+
 def test_a_current_failure_comes_before_a_worse_one_in_the_past() -> None:
     runs = (night(1, "violated"), night(2, "environment"))
     now = replace(failure_in(runs[1], "not healed"), verdict="environment")

@@ -19,7 +19,7 @@ from kcontroller_reports.output.drawing import NODE_COLOURS, FaultStyles, NodeCo
 from kcontroller_reports.output.lane_labels import distinct_labels
 from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html
-from kcontroller_reports.output.plots import NARROW, WIDE, FaultLayout, View, timeline_svg
+from kcontroller_reports.output.plots import NARROW, WIDE, FaultLayout, View, timeline_plot
 from kcontroller_reports.output.plugin_lines import plugin_lines
 from kcontroller_reports.output.run_tables import span_tables
 from kcontroller_reports.output.timelines import Fault, Leader, Session, Timeline, Window
@@ -44,7 +44,7 @@ def with_sessions(timeline: Timeline) -> Timeline:
 
 
 def plot(timeline: Timeline, layout=WIDE) -> str:
-    return timeline_svg(timeline, FaultStyles([]), View(0, END, layout), label="")
+    return timeline_plot(timeline, FaultStyles([]), View(0, END, layout), label="")[0]
 
 
 def texts(svg: str) -> list[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import pytest
@@ -17,7 +18,7 @@ def test_a_lost_record_needs_a_cause(place: dict[str, int]) -> None:
     run = Application()
     run.send("b", **place)
     assert run.end(*log("a")).lost() == {"unexplained": 1}
-    assert "the client reported that a broker acknowledged 'b'" in run.having("violated")[SURVIVE]["seen"]
+    assert re.search("the client reported that .* acknowledged 'b'", run.having("violated")[SURVIVE]["seen"])
 
     run = Application()
     run.state(1, [1], bump=0)

@@ -1,0 +1,57 @@
+"""The cells of a fault's row that say how it was set up, and which errors and latency its clients met."""
+
+from __future__ import annotations
+
+from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.aggregates.outages import FaultOutage
+from kcontroller_reports.formatting import milliseconds, shorten
+from kcontroller_reports.output.table import Cell
+from pytest_kcontroller.model.wording import abridge
+
+DEFINITION = (
+    "Errors are the failed writes that clients reported, and the requests that a fault rejected or left unanswered. "
+    "The slowest write stands beside the median before that fault."
+)
+_SHOWN_VALUES = 2
+_NOT_RECORDED = Cell("not recorded", "soft")
+_NOT_MEASURED = Cell("not measured", "soft")
+
+
+def parameters_text(row: FaultOutage) -> str:
+    """Returns `delay_ms 200, 400 and 3 more; jitter_ms 5`."""
+    by_name = grouped((parameter.partition("=") for parameter in row.parameters), lambda parts: parts[0])
+    values = {name: [shorten(value, 40) for _, _, value in parts] for name, parts in by_name.items()}
+    return "; ".join(f"{shorten(name, 40)} {abridge(its, limit=_SHOWN_VALUES)}" for name, its in values.items())
+
+
+def errors_cell(row: FaultOutage) -> Cell:
+    """Returns `3 rejected (NOT_ENOUGH_REPLICAS)`."""
+    if row.fault is None:
+        return Cell("")
+    if not row.recorded:
+        return _NOT_RECORDED
+    if not row.with_writes:
+        return _NOT_MEASURED
+    texts = []
+    for kind, errors in grouped(row.errors, lambda entry: entry.kind).items():
+        names = abridge([shorten(entry.error, 60) for entry in errors if entry.error], limit=_SHOWN_VALUES)
+        texts.append(f"{sum(entry.count for entry in errors):,} {kind}" + (f" ({names})" if names else ""))
+    return Cell((", ".join(texts) or "none") + _share(row), "outage" if texts else "")
+
+
+def latency_cell(row: FaultOutage) -> Cell:
+    """Returns `0.40 s (1.0 ms before)`."""
+    if row.fault is None:
+        return Cell("")
+    if not row.recorded:
+        return _NOT_RECORDED
+    if row.slowest_us is None:
+        return _NOT_MEASURED
+    before = "" if row.before_us is None else f" ({milliseconds(row.before_us)} before)"
+    return Cell(milliseconds(row.slowest_us) + before)
+
+
+def _share(row: FaultOutage) -> str:
+    if row.with_writes == row.applied:
+        return ""
+    return f" ({row.with_writes:,} of {row.applied:,} {'recorded' if row.recorded < row.applied else 'measured'})"
