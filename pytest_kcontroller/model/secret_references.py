@@ -22,7 +22,7 @@ def missing_secrets(texts: Iterable[str]) -> tuple[str, str] | None:
     names = ", ".join(name for name in variables if not os.environ.get(name))
     if not names:
         return None
-    hint = f"export {names}"
+    hint = "write the name without braces, as in <secret from $NAME>" if "{" in names else f"export {names}"
     if GUESSED in names:
         hint += ", from the original campaign; this copy shows where it omits each value"
     return f"a secret is missing: the environment lacks {names}", hint

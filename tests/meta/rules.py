@@ -21,6 +21,7 @@ TOP_LEVEL_FILES = {
         "__init__.py",
         "errors.py",
         "hookspecs.py",
+        "masking.py",
         "per_thread.py",
         "pytest_plugin.py",
         "seams.py",

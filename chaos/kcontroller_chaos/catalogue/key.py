@@ -100,7 +100,8 @@ class Key:
         invalid = self.type == "names" and isinstance(value, list) and not all(isinstance(name, str) for name in value)
         invalid = invalid or (isinstance(value, bool) and self.type not in ("boolean", "scalar", "any"))
         if invalid or isinstance(value, datetime.datetime) or not isinstance(value, _TYPES[self.type]):
-            return f"{short_repr(value)} is not {_TYPE_NAMES[self.type]}", self.help
+            shown = "this value" if self.name == "env" else short_repr(value)  # it may have a secret
+            return f"{shown} is not {_TYPE_NAMES[self.type]}", self.help
         if self.type == "plugin" and isinstance(value, dict) and not isinstance(value.get("name"), str):
             return "the table has no `name`", self.help
         if self.type == "file" and isinstance(value, dict):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from urllib.parse import unquote
 
 from pytest_kcontroller.masking import add_secret
 from pytest_kcontroller.model.secret_references import REFERENCE
@@ -26,4 +27,5 @@ def mask_secrets_of(commands: Iterable[Sequence[str]], env: Mapping[str, str], e
 
 def _add(secret: str) -> str:
     add_secret(secret)
+    add_secret(unquote(secret))  # the password of a URL, as the program parses it
     return secret

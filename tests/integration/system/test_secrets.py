@@ -9,6 +9,7 @@ import pytest
 from kcontroller_chaos.search import StoredRun
 from kcontroller_reports.inputs.pack import pack
 from pytest_kcontroller import masking
+from pytest_kcontroller.cluster.program.masked_values import mask_secrets_of
 from pytest_kcontroller.errors import StartError, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
@@ -27,6 +28,13 @@ KazooClient(sys.argv[1]).start()
 print(*given, file=sys.stderr)
 print(*given)
 print(json.dumps({"given": given}))
+time.sleep(600)
+"""
+CLAIMS = """
+import json, os, time
+
+for claim in ("leads", "follows"):
+    print(json.dumps({claim: os.environ["TOKEN_LOCK"]}), flush=True)
 time.sleep(600)
 """
 CLIENT = """
@@ -115,6 +123,25 @@ def test_a_test_masks_the_secrets_of_its_own_system_only(project, kc_system):
     assert "*" * len(SECRET) in str(raised.value)
     assert MARK not in str(raised.value)
     assert masking.mask(SECRET) == SECRET
+
+
+def test_a_guessed_secret_that_is_a_lock_changes_no_claim(project, kc_system):
+    lock = "/app/refresh-lock"
+    Path("node.py").write_text(CLAIMS)
+
+    with kc_system("{python} node.py {zk}", nodes=1, env={"TOKEN_LOCK": lock}, ready="log:follows") as system:
+        system.wait_until(lambda: len(system.history.of("program.said")) == 2)
+        said = [event["said"] for event in system.history.of("program.said")]
+
+    assert said == [{"leads": lock}, {"follows": lock}]
+
+
+def test_the_password_of_a_url_is_masked_as_the_program_parses_it(tmp_path):
+    mask_secrets_of([], {"DB": "postgres://app:long%40password@db/app"}, str)
+    masked = masking.mask("long@password")
+    masking.close_logs(tmp_path)
+
+    assert masked == "*" * 13
 
 
 @pytest.fixture

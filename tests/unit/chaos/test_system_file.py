@@ -95,7 +95,7 @@ def test_loads_a_program(tmp_path: Path) -> None:
             SYSTEM + "env = { A = 1 }\n",
             '`system.env`: the value of A must be a string, not int\n  -> write it in quotes: A = "..."',
         ),
-        ('[system]\ncommand = "true \\u0000 {zk}"\n', "`system.command`: '\\x00' contains a NUL character"),
+        ('[system]\ncommand = "true \\u0000 {zk}"\n', "'true \\x00 {zk}' contains a NUL character"),
         (SYSTEM + 'directory = "\\u0000"\n', "`system.directory`: '\\x00' contains a NUL character"),
         (SYSTEM + "[cluster]\nlog_dirs = 2\n", "campaign.toml:7: `cluster.log_dirs`: this key needs built-in nodes"),
         (SYSTEM + "[cluster]\nconfig = {}\n", "campaign.toml:7: `cluster.config`: this key needs built-in nodes"),
