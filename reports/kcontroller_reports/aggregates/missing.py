@@ -209,7 +209,7 @@ def _why_stopped(parts: Sequence[Part], *, open_ended: bool) -> tuple[str, bool]
     """Returns the option that stopped a shard's last job, if any, and whether the job was meant to stop so."""
     job = [part for part in parts if part.planned_us == parts[-1].planned_us]
     if any(part.fail_fast and part.failed for part in job):
-        return "--fail-fast", True
+        return "--fail-fast or pytest's -x", True
     for part in job:  # the job checks its clock a moment after a run has ended
         if part.max_seconds is not None and (part.last_us - part.planned_us) / 1e6 > part.max_seconds - 1:
             return f"--max-seconds {part.max_seconds:g}", open_ended

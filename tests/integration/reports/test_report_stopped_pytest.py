@@ -14,6 +14,11 @@ faults = [{ kind = "kill", target = "node:1", at_s = 0.5, duration_s = 1 }]
 STOP = """
 import pytest
 
+def pytest_collection_modifyitems(items):
+    for item in items:
+        if item.nodeid == "skipped.toml::seed-2":
+            item.add_marker(pytest.mark.skip)
+
 def pytest_runtest_logfinish(nodeid):
     if "stopped" in nodeid and "seed-2" in nodeid:
         pytest.exit("the job's time limit")
@@ -29,6 +34,7 @@ SESSIONS = {
     "stopped-file": ["stopped-file.toml"],
     "stopped-marker": ["test_stopped.py"],
     "deselected": ["deselected.toml", "-k", "not seed-2"],
+    "skipped": ["skipped.toml"],
     "parallel": ["parallel.toml", "-n", "2"],
 }
 
@@ -42,6 +48,6 @@ def test_only_selected_seeds_that_did_not_run_are_missing(spark, pytester):
 
     report = write_report(spark, find_sources(spark, [pytester.path / "runs"]), pytester.path / "report")
 
-    assert report.summary.total == 9
+    assert report.summary.total == 11
     lacking = sorted(shortfall.lacking for shortfall in report.shortfalls)
     assert lacking == [(("stopped-file", 1),), (("stopped-marker", 1),)]

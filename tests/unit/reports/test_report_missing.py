@@ -46,7 +46,10 @@ NEXT_NIGHT = 2 * BATCH_US
         ([replace(CUT, fail_fast=True), TWO], [ABSENT.format("")]),
         (
             [replace(CUT, fail_fast=True, failed=True)],
-            [LOST, "A command skipped 2 of its 6 planned runs: stopped by --fail-fast; smoke, seeds 3, 5"],
+            [
+                LOST,
+                "A command skipped 2 of its 6 planned runs: stopped by --fail-fast or pytest's -x; smoke, seeds 3, 5",
+            ],
         ),
         ([replace(ONE, campaigns=[("smoke", "edited")])], []),
     ],

@@ -33,7 +33,7 @@ from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import HealthChecked, NodeStatus
+from pytest_kcontroller.model.history import HealthChecked, NodeStatus, ProduceDisturbed
 from pytest_kcontroller.model.wording import abridge
 
 
@@ -126,7 +126,7 @@ class Analysis:
 
         self.clients = ledger.availability.spans(history)
         results = ledger.availability.results
-        self.client_effects = client_effects(history, results) if results else None
+        self.client_effects = client_effects(history, results) if results or history.of(ProduceDisturbed) else None
         self._unobserved = [
             str(period.fault)
             for period in applied_faults(history)
