@@ -18,6 +18,7 @@ from pytest_kcontroller.model.cluster import (
 )
 from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.messages import (
+    MetadataResponseTopic,
     UpdateMetadataBroker,
     UpdateMetadataPartitionState,
     UpdateMetadataRequest,
@@ -58,6 +59,8 @@ class MetadataCache:
         self._with_offline: dict[TopicPartition, None] = {}
         self._stale_topics: dict[str, None] = {}
         """The topics from earlier epochs that the current full update has not included yet."""
+        self.described: dict[tuple[str, int], MetadataResponseTopic] = {}
+        """The responses for each topic and version since the last update. Each client of a partition asks for them."""
 
     @property
     def topics(self) -> Mapping[str, Mapping[int, UpdateMetadataPartitionState]]:
@@ -93,6 +96,7 @@ class MetadataCache:
 
     def update(self, request: UpdateMetadataRequest) -> None:
         """Applies one request. The caller has checked its controller epoch."""
+        self.described.clear()
         self.controller, self.controller_epoch = request.controller_id, request.controller_epoch
         self.brokers = _live_brokers(request.live_brokers)
         self.seen_brokers |= self.brokers

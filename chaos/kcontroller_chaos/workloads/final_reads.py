@@ -97,10 +97,9 @@ class FinalRead:
 
     async def _state(self, client: Client) -> PartitionInfo | None:
         try:
-            states = await client.partitions(self.partition.topic, timeout_s=scaled(READ_S))
+            return await client.partition(self.partition, timeout_s=scaled(READ_S))
         except ClientError:  # the final read fails too, and records why
             return None
-        return states.get(self.partition.partition)
 
     def _running(self, state: PartitionInfo | None) -> list[int]:
         return [] if state is None else [node for node in state.replicas if node in self.cluster.running]

@@ -6,6 +6,7 @@ Sources: kafka.server.KafkaApis.handleTopicMetadataRequest, kafka.server.metadat
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.missing_topics import INTERNAL, handle_missing
@@ -13,6 +14,7 @@ from pytest_kcontroller.broker.clients.operations import CLUSTER_OPERATIONS, NOT
 from pytest_kcontroller.broker.metadata import MetadataCache
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.topic_names import is_topic_name
+from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     MetadataRequest,
@@ -36,9 +38,10 @@ async def handle(context: ClientContext, request: MetadataRequest) -> MetadataRe
     else:
         topics = await _requested(context, request, request.topics)
     if request.include_topic_authorized_operations:
-        for topic in topics:
-            if topic.name is not None:
-                topic.topic_authorized_operations = TOPIC_OPERATIONS
+        topics = [
+            topic if topic.name is None else replace(topic, topic_authorized_operations=TOPIC_OPERATIONS)
+            for topic in topics
+        ]
     return MetadataResponse(
         brokers=[
             MetadataResponseBroker(node_id=b.id, host=b.address.host, port=b.address.port, rack=b.rack)
@@ -91,13 +94,16 @@ def _unknown(name: str | None, error: ErrorCode, topic_id: bytes = ZERO_TOPIC_ID
 
 
 def _known(cache: MetadataCache, name: str, version: int) -> MetadataResponseTopic:
-    return MetadataResponseTopic(
-        error_code=int(ErrorCode.NONE),
-        name=name,
-        topic_id=cache.topic_id(name),
-        is_internal=name in INTERNAL,
-        partitions=_partitions(cache, cache.topics[name], version),
-    )
+    if (name, version) not in cache.described:
+        topic = MetadataResponseTopic(
+            error_code=int(ErrorCode.NONE),
+            name=name,
+            topic_id=cache.topic_id(name),
+            is_internal=name in INTERNAL,
+            partitions=_partitions(cache, cache.topics[name], version),
+        )
+        cache.described[name, version] = encode_once(topic)
+    return cache.described[name, version]
 
 
 def _partitions(

@@ -55,6 +55,8 @@ class _Process:
     """The controller epoch and broker epoch of the latest partitions. New epochs start with a full update."""
     unanswered: list[Exchange] = field(default_factory=list)
     """The UpdateMetadata requests that it has read, but not responded to, and whose effect may still show."""
+    checked: dict[str, object] = field(default_factory=dict)
+    """The last description of each topic that was checked against `update`."""
 
     @property
     def brokers(self) -> list[int]:
@@ -206,6 +208,9 @@ class ControllerRequests(Auditor):
         controller = process.update.controller_id
         compare("the controller", response.controller_id, controller if controller in live else -1)
         for topic in response.topics if is_metadata else ():
+            if topic.partitions and process.checked.get(topic.name) is topic:  # equal responses are decoded once
+                continue
+            process.checked[topic.name] = topic
             epochs, entries = process.topics.get(topic.name, (process.epochs, {}))
             is_unknown = topic.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and epochs == process.epochs
             if topic.error_code == ErrorCode.NONE or (is_unknown and exchange.handled_us == exchange.answered_us):
@@ -236,6 +241,7 @@ def _entries(request: Any) -> list[tuple[TopicPartition, Any]]:
 
 def _update(process: _Process, request: Any) -> None:
     process.update = request
+    process.checked.clear()
     process.unanswered = [pending for pending in process.unanswered if not _replaces(request, pending.request)]
     for topic in request.topic_states:
         process.epochs = request.controller_epoch, max(request.broker_epoch, process.epochs[1])
