@@ -115,12 +115,14 @@ class TopicConfigs:
                 for path, node in zip(paths, await store.get_watched(paths), strict=True):
                     with suppress(CorruptZnodeError):
                         self._values[path] = {} if node is None else decode_config(node.data, path)
-                self._publish()
+                self._publish(set(paths))
 
-    def _publish(self) -> None:
+    def _publish(self, loaded: set[str]) -> None:
         """Updates the topics whose znodes have all been read."""
         for topic, before in list(self._topics.items()):
-            if not any(path in self._stale for path in self._paths(topic)) and (now := self._resolve(topic)) != before:
+            paths = self._paths(topic)
+            may_differ = before is None or not loaded.isdisjoint(paths)
+            if may_differ and self._stale.keys().isdisjoint(paths) and (now := self._resolve(topic)) != before:
                 self._topics[topic] = now
                 self.on_change(topic)
         self._loaded.set()
