@@ -27,6 +27,7 @@ NULL_STRING = b"\xff\xff"
 NULL_LENGTH = b"\xff\xff\xff\xff"
 """The encoding of null bytes and arrays in non-flexible versions."""
 NO_TAGS = b"\0"
+_MAX_REMEMBERED = 16_384
 _VARINT_BITS = 35
 """The most bits in a varint: a 32-bit number takes at most five bytes of seven bits."""
 _SHORT_ARRAY = 16
@@ -239,6 +240,28 @@ def _read_items(read: Read[T], data: bytes, at: int, length: int) -> tuple[list[
         item, at = read(data, at)
         items.append(item)
     return items, at
+
+
+def remembering(size: int) -> Callable[[Read[E]], Read[E]]:
+    """Makes a struct's reader return the same object for the same bytes, if the struct has this size."""
+
+    def decorate(read: Read[E]) -> Read[E]:
+        known: dict[bytes, E] = {}
+
+        def read_once(data: bytes, at: int) -> tuple[E, int]:
+            key = data[at : at + size]
+            if (entry := known.get(key)) is not None:
+                return entry, at + size
+            entry, end = read(data, at)
+            if end == at + size:
+                if len(known) >= _MAX_REMEMBERED:
+                    known.clear()
+                known[key] = entry
+            return entry, end
+
+        return read_once
+
+    return decorate
 
 
 # --- tagged fields

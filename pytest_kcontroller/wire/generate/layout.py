@@ -151,9 +151,15 @@ def encoder(group: Group, struct: StructSchema, names: Names) -> list[str]:
     return lines if len(lines) > bare else [*lines, "    return"]
 
 
+_REPEATED_SIZES = {("FetchPartition", 12): 33, ("FetchedPartition", 12): 37}
+"""The structs that a follower and its leader repeat for each partition without news, and their sizes then."""
+
+
 def decoder(group: Group, struct: StructSchema, names: Names) -> list[str]:
     name = struct.name
     lines = define(group.function("decode", name), "data: bytes, at: int", f"tuple[{name}, int]")
+    if (size := _REPEATED_SIZES.get((name, group.version))) is not None:
+        lines.insert(0, f"@{names.primitive('remembering')}({size})")
     lines += [f"    m = object.__new__({name})"]
     if name != group.schema.name:
         lines += ["    m.encoded = None"]

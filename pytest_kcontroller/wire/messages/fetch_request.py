@@ -16,6 +16,7 @@ from pytest_kcontroller.wire.primitives import (
     read_plain_array,
     read_plain_string,
     read_string,
+    remembering,
     skip_tagged_fields,
     string,
     write_array,
@@ -327,6 +328,7 @@ def _encode_fetch_partition_v12(m: FetchPartition, write: Write) -> None:
     )
 
 
+@remembering(33)
 def _decode_fetch_partition_v12(data: bytes, at: int) -> tuple[FetchPartition, int]:
     m = object.__new__(FetchPartition)
     m.encoded = None

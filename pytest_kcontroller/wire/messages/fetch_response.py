@@ -22,6 +22,7 @@ from pytest_kcontroller.wire.primitives import (
     read_plain_string,
     read_string,
     read_tagged_fields,
+    remembering,
     required,
     skip_tagged_fields,
     string,
@@ -341,6 +342,7 @@ def _encode_fetched_partition_v12(m: FetchedPartition, write: Write) -> None:
     write(tagged_fields(tagged))
 
 
+@remembering(37)
 def _decode_fetched_partition_v12(data: bytes, at: int) -> tuple[FetchedPartition, int]:
     m = object.__new__(FetchedPartition)
     m.encoded = None

@@ -30,14 +30,17 @@ class ListOffsetsRules(Rules):
             (topic.name, partition.partition_index) for topic in request.topics for partition in topic.partitions
         )
         lowest = _MAX_TIMESTAMP if exchange.version >= _FIRST_VERSION_WITH_MAX_TIMESTAMP else _EARLIEST
+        all_results = [result for topic in exchange.response.topics for result in topic.partitions]
+        at = -1
         for topic, results in zip(request.topics, exchange.response.topics, strict=True):
             for entry, result in zip(topic.partitions, results.partitions, strict=True):
+                at += 1
                 tp = TopicPartition(topic.name, entry.partition_index)
                 if counts[topic.name, tp.partition] > 1:
                     self.is_served(exchange, broker, tp, result.error_code, (ErrorCode.INVALID_REQUEST,))
                 elif entry.timestamp < lowest:
                     self.is_served(exchange, broker, tp, result.error_code, (ErrorCode.UNSUPPORTED_VERSION,))
-                elif self.is_known(broker, tp, result, exchange.response.topics) and (
+                elif self.is_known(broker, tp, all_results, at) and (
                     problem := self._check(exchange, broker, tp, entry.current_leader_epoch, entry.timestamp, result)
                 ):
                     found = f"offset {result.offset} in leader epoch {result.leader_epoch}"

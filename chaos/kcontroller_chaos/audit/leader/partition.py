@@ -232,6 +232,10 @@ class Led:
             return FOREVER
         return max(position.caught_up_us + self.broker.max_lag_us, position.behind_us - 1)
 
+    def is_settled_at(self, offset: int) -> bool:
+        """Whether the log ends at `offset`, and the leader has reported all of it as committed."""
+        return offset == self.end == self.reported == self.floor == self.ceiling
+
     def raise_ceiling(self, now_us: int) -> None:
         """Raises `ceiling` to what the leader may have committed. Call it before each change, and before reading it."""
         if self.ceiling < self.end and not self.resigned and len(self.isr) >= self.min_isr(self.stepped_us)[0]:

@@ -10,7 +10,7 @@ import pytest
 from kcontroller_chaos import search
 from pytest_kcontroller.broker.log import Log
 from pytest_kcontroller.broker.log_dir import LogDir
-from pytest_kcontroller.broker.replication.fetcher import Fetcher
+from pytest_kcontroller.broker.replication.fetcher import Fetcher, Followed
 
 pytestmark = pytest.mark.simulated
 
@@ -32,7 +32,7 @@ config = { "replica.high.watermark.checkpoint.interval.ms" = 200 }
 BUGS = [
     (Fetcher, "follow", "truncating=True", "truncating=False", "truncations-are-exact", "not-compared"),
     (Fetcher, "_apply_end_offset", "truncate_to(offset)", "truncate_to(0)", "truncations-are-exact", "too-much"),
-    (Fetcher, "_fetch_request", "=followed.leader_epoch", "=-1", "appends-are-valid", "not-fetched"),
+    (Followed, "fetch_entry", "=self.leader_epoch", "=-1", "appends-are-valid", "not-fetched"),
     (Fetcher, "_append", "return ErrorCode.NONE", "return -1", "followers-fetch-in-time", "delayed"),
     (Log, "_append", ">= limits.messages", "> limits.messages", "flushes-in-time", "flush.messages"),
     (LogDir, "save", "log.high_watermark", "log.end_offset", "checkpoints-are-valid", "high-watermark"),
