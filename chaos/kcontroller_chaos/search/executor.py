@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -11,12 +12,17 @@ import threading
 from collections.abc import Generator, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 from queue import Empty, SimpleQueue
 from typing import Protocol, Self
 
+import psutil
+
 from kcontroller_chaos.campaign.builtin import builtin_campaigns
+from kcontroller_chaos.history.rundir import utc_timestamp
 from kcontroller_chaos.search.describe import run_command
+from kcontroller_chaos.search.memory import MemoryBudget
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
 from kcontroller_chaos.search.variables import environment
@@ -24,8 +30,11 @@ from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerE
 from pytest_kcontroller.infra.progress import progress_descriptor
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.child_processes import child_environment
+from pytest_kcontroller.runtime.platforms import file_name
 from pytest_kcontroller.runtime.process_tree import INHERITS_DESCRIPTORS, ProcessTree
+from pytest_kcontroller.runtime.real import RunStart
 
 EXIT_TIMEOUT_S = 30.0
 """How long a worker may take to heal its cluster and exit before it is killed."""
@@ -35,6 +44,8 @@ INTERRUPT = "interrupt"
 """The request that makes a worker abandon its run."""
 OUTPUT_BYTES = 64 * 1024
 OUTPUT_LINES = 20
+_BY_SIGKILL = -9
+_KILLED = "its worker process was killed, probably for lack of memory"
 _RUN_MODULE = "import gc, runpy, sys; gc.disable(); runpy.run_module(sys.argv.pop(1), None, '__main__', True)"
 """Like `python -m`, but collects no garbage during the imports. The worker enables the collector again."""
 
@@ -62,7 +73,8 @@ class LocalExecutor:
 
     Workers start on demand, are reused for simulated runs, and die with this process. A run that raises becomes a
     UsageError, EnvironmentFailure or KControllerError that names the run. A run on a real cluster executes alone,
-    because parallel clusters would distort each other's timing.
+    because parallel clusters would distort each other's timing. If a worker is killed beside others, as for lack of
+    memory, `jobs` is halved and its run starts again.
 
     A plugin's module-level state carries over between the runs of a worker. A worker is replaced after a run on real
     nodes, an error or a timeout, and when the working directory, the environment variables or `sys.path` have changed.
@@ -73,6 +85,8 @@ class LocalExecutor:
         if jobs < 1:
             raise UsageError(f"jobs must be at least 1, not {jobs}")
         self.jobs = jobs
+        self.memory: MemoryBudget | None = None
+        """If it is set, a run starts only when it fits."""
         self._idle: list[_Worker] = []
 
     def __enter__(self) -> Self:
@@ -95,6 +109,7 @@ class LocalExecutor:
         """
         stop = stop or threading.Event()
         pending = iter(specs)
+        killed: list[RunSpec] = []  # each runs again
         context = _context()
         elapsed_s = stopwatch()
         if any(worker.context != context or worker.process.poll() is not None for worker in self._idle):
@@ -108,15 +123,26 @@ class LocalExecutor:
             while not stop.is_set() and (timeout_s is None or elapsed_s() < timeout_s):
                 while not errors and len(busy) < (1 if alone else self.jobs) and (spec := spec or next(pending, None)):
                     alone = self.jobs > 1 and not spec.simulated
-                    if alone and busy:
+                    if (alone and busy) or not self._fits(spec, busy):
                         break
                     busy.append(self._idle.pop() if self._idle else _Worker(context))
+                    busy[-1].is_one_of_several = self.jobs > 1
                     busy[-1].submit(spec, finished)
                     spec = None
                 if not busy:
                     break
                 wait_s = WAIT_SLICE_S if timeout_s is None else min(WAIT_SLICE_S, timeout_s - elapsed_s())
-                for worker in _take_all(finished, max(0, wait_s)):
+                ended = _take_all(finished, max(0, wait_s))
+                self._measure(busy, ended)
+                for worker in ended:
+                    if worker.is_one_of_several and (lost := worker.killed_run()) is not None:
+                        self.jobs = max(1, min(self.jobs, len(busy)) // 2)
+                        busy.remove(worker)
+                        _stop([worker, *self._idle])
+                        self._idle.clear()
+                        killed.append(lost)
+                        pending = chain([lost], pending)
+                        continue
                     result = worker.result()
                     busy.remove(worker)
                     if isinstance(result, RunSummary) and _is_clean(result):
@@ -124,13 +150,32 @@ class LocalExecutor:
                     else:
                         _stop([worker])
                     if isinstance(result, RunSummary):
-                        yield result
+                        yield _as_second_try(result, self.jobs) if result.spec in killed else result
                     else:
                         errors.append(result)
         finally:
             _stop(busy)
         if errors:
             raise errors[0]
+
+    def _fits(self, spec: RunSpec, busy: list[_Worker]) -> bool:
+        """An idle worker keeps the memory of its runs, so it is stopped when a run must wait."""
+        if self.memory is None or self.memory.admits(spec, [worker.spec for worker in busy if worker.spec]):
+            return True
+        self.close()
+        return False
+
+    def _measure(self, busy: list[_Worker], ended: list[_Worker]) -> None:
+        for worker in busy:
+            if self.memory is not None and worker.spec is not None:
+                with suppress(psutil.Error):  # it has exited
+                    used_bytes = psutil.Process(worker.process.pid).memory_info().rss
+                    self.memory.observe(worker.spec, used_bytes, has_ended=worker in ended)
+
+
+def _as_second_try(summary: RunSummary, jobs: int) -> RunSummary:
+    remark = f"{summary.spec.name}: {_KILLED}, so it ran again with {pluralize(jobs, 'job')}\n"
+    return replace(summary, output=remark + summary.output)
 
 
 def run(spec: RunSpec, seeds: Iterable[int] | None = None, *, executor: Executor | None = None) -> list[RunSummary]:
@@ -196,10 +241,12 @@ class _Worker:
 
     def __init__(self, context: tuple[Path, dict[str, str]]) -> None:
         self.context = context
-        self._spec: RunSpec | None = None
+        self.spec: RunSpec | None = None
+        self.is_one_of_several = False
         self._output = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 - closed by kill()
         self._reader: threading.Thread | None = None
         self._response = b""
+        self._submitted = ""
         progress = [progress_descriptor()] if INHERITS_DESCRIPTORS else []  # only real backends report progress
         try:
             self._tree = ProcessTree(
@@ -221,7 +268,8 @@ class _Worker:
 
     def submit(self, spec: RunSpec, finished: SimpleQueue[_Worker]) -> None:
         """Starts a run. This worker is put into `finished` when it has responded or exited."""
-        self._spec = spec
+        self.spec = spec
+        self._submitted = utc_timestamp(RunStart.now().wall_ns)
         self._output.seek(0)  # the worker shares this offset
         self._output.truncate()
         self._send(spec.to_json())
@@ -236,10 +284,23 @@ class _Worker:
             self._response = self._responses.readline()
         finished.put(self)
 
+    def killed_run(self) -> RunSpec | None:
+        """Returns the simulated run that SIGKILL has ended, if any. Removes its directory, which has no history."""
+        spec = self.spec
+        if spec is None or not spec.simulated or self._response.endswith(b"\n") or self.process.wait() != _BY_SIGKILL:
+            return None
+        for path in (spec.out / file_name(spec.campaign_name)).glob("*/run.json") if spec.keep else ():
+            with suppress(OSError, ValueError, KeyError):  # another run is writing it
+                run = json.loads(path.read_bytes())
+                is_own = (run["seed"], run["campaign"]["file"]) == (spec.seed, spec.file)
+                if is_own and run["ended"] is None and run["started"] >= self._submitted:
+                    shutil.rmtree(path.parent)
+        return spec
+
     def result(self) -> RunSummary | KControllerError:
         """Decodes the response to the submitted spec."""
         line = self._response.decode()
-        spec, self._spec = self._spec, None
+        spec, self.spec = self.spec, None
         assert spec is not None
         if line.endswith("\n"):
             code, _, payload = line.partition(" ")
@@ -251,14 +312,16 @@ class _Worker:
         else:  # a plugin may have called os._exit(), with any status
             kind = KControllerError
             message = f"the worker process exited with status {self.process.wait()}"
+            if self.process.returncode == _BY_SIGKILL:
+                message = f"{_KILLED}: free some, or make the campaign smaller"
             if lines := self._printed().splitlines()[-OUTPUT_LINES:]:
                 message += "\n    ".join(["; last lines of its output:", *lines])
         return kind(f"{spec.name}: {message}{reproduce_hint(spec)}")
 
     def request_exit(self) -> None:
-        if self._spec is None:
+        if self.spec is None:
             self._send("")
-        elif self._spec.keep:
+        elif self.spec.keep:
             self._send(INTERRUPT)
         else:  # a run without a directory has nothing to heal or save
             self._tree.kill()

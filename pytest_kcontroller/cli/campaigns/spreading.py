@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 import psutil
 
 from kcontroller_chaos.search import Executor, LocalExecutor, RunSpec, RunSummary
+from kcontroller_chaos.search.memory import MARGIN, MemoryBudget
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.debugger import has_debugger
@@ -23,8 +24,6 @@ WARM_UP = 0.5
 """The imports of the first run, as a share of a worker's start."""
 WORK_PER_JOB = 1.5
 """The least work for which a worker is started, as a multiple of its start."""
-MEMORY_MARGIN = 2
-"""A later run may need this many times the memory of the first ones."""
 
 
 def _worker_start_s() -> float:
@@ -58,6 +57,7 @@ class SpreadingExecutor:
                 return
 
         self.workers.jobs = jobs
+        self.workers.memory = MemoryBudget(_free_bytes(), run.spec, _job_bytes())
         yield from self.workers.run(pending, timeout_s=None if timeout_s is None else timeout_s - elapsed_s())
 
     def _jobs_after(self, finished: int, spent_s: float) -> int:
@@ -69,7 +69,7 @@ class SpreadingExecutor:
         run_s = (spent_s - WARM_UP * self.start_s) / finished
         work_s = min(runs_left * run_s, self.max_seconds - spent_s)
         jobs = min(_own_cores(), runs_left, work_s / (WORK_PER_JOB * self.start_s))
-        return int(min(jobs, _jobs_that_fit_in_memory())) if jobs >= 2 else 1
+        return int(jobs) if jobs >= 2 and _free_bytes() >= 2 * MARGIN * _job_bytes() else 1
 
 
 def _own_cores() -> int:
@@ -78,12 +78,15 @@ def _own_cores() -> int:
     return usable_cpus() // sharers
 
 
-def _jobs_that_fit_in_memory() -> int:
+def _job_bytes() -> int:
     """The runs so far were in this process or in its worker, so the larger of those is the size of a job."""
     own = psutil.Process()
     job_bytes = own.memory_info().rss
     for child in own.children(recursive=True):
         with suppress(psutil.Error):  # it has just exited
             job_bytes = max(job_bytes, child.memory_info().rss)
-    free_bytes = min(psutil.virtual_memory().available, memory_quota() - own.memory_info().rss)
-    return int(free_bytes // (MEMORY_MARGIN * job_bytes))
+    return int(job_bytes)
+
+
+def _free_bytes() -> int:
+    return int(min(psutil.virtual_memory().available, memory_quota() - psutil.Process().memory_info().rss))
