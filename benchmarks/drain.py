@@ -68,16 +68,17 @@ def prepare(folder: Path, brokers: int, partitions: int, batch_size: int) -> Non
     subprocess.run(command, cwd=folder, check=True, stdout=subprocess.DEVNULL)
 
 
-def rehearse(folder: Path, tree: Path) -> Cost:
-    """Runs the campaign with the packages of `tree`."""
-    command = [*KCONTROLLER, "campaign", "run", "drain.toml", "--backend", "sim", "--seeds", "1"]
+def cost_of(campaign: Path, tree: Path) -> Cost:
+    """Runs one seed of the campaign with the packages of `tree`."""
+    folder = campaign.parent
+    command = [*KCONTROLLER, "campaign", "run", campaign.name, "--backend", "sim", "--seeds", "1"]
     output = folder / "output.txt"
     with output.open("w") as stdout:
         process = subprocess.Popen(command, cwd=folder, env=environment_of(tree), stdout=stdout)
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     if process.returncode:
-        sys.exit(f"{output.read_text()}\nthe rehearsal exited with status {process.returncode}")
+        sys.exit(f"{output.read_text()}\nthe campaign exited with status {process.returncode}")
     return Cost(usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
 
 
@@ -85,7 +86,7 @@ def measure(folder: Path, trees: dict[str, Path], rounds: int) -> dict[str, Cost
     costs: dict[str, list[Cost]] = {name: [] for name in trees}
     for _ in range(rounds):
         for name, tree in trees.items():
-            costs[name].append(rehearse(folder, tree))
+            costs[name].append(cost_of(folder / "drain.toml", tree))
     return {name: lowest(measured) for name, measured in costs.items()}
 
 

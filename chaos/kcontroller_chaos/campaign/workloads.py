@@ -18,6 +18,7 @@ from kcontroller_chaos.catalogue.workloads import WorkloadKind
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads.command.workload import WITHOUT_COPIES, Command
+from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing, health_checks_in
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.model.suggestions import nearest
@@ -25,6 +26,8 @@ from pytest_kcontroller.model.workload_target import is_workload_target, targets
 
 MAX_PROCESSES = 200
 """The limit for one workload. Each process has its own connections to the nodes."""
+MAX_PRODUCERS = 5000
+"""A gate needs a producer for each partition. More than `MAX_PROCESSES` run only in a simulation."""
 
 
 def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue) -> tuple[WorkloadSpec, ...]:
@@ -42,8 +45,8 @@ def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue) -> tuple
             spec = kind.call(partial(_spec, name, workload, kind.plugin, topics))
         except InvalidKeyError as error:
             raise InvalidEntryError("workload", index, error.key, error.what, error.hint) from error
-        if spec.processes > MAX_PROCESSES:
-            what = f"{workload.kind} would run {spec.processes:,} clients; the limit is {MAX_PROCESSES}"
+        if spec.processes > (limit := MAX_PRODUCERS if isinstance(workload, Produce) else MAX_PROCESSES):
+            what = f"{workload.kind} would run {spec.processes:,} clients; the limit is {limit:,}"
             raise InvalidEntryError("workload", index, "kind", what, "use fewer partitions or fewer clients")
         _check_topics_stay(spec, rows["workload"])
         specs.append(replace(spec, stated_keys=row["stated_keys"]))

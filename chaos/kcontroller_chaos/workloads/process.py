@@ -28,6 +28,8 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
 
+LONGEST_INTERVAL = 1.5
+"""The longest time between two ticks, as a multiple of the mean."""
 _RESERVED = ("id", "workload", "process", "type", "f", "t_us")
 
 
@@ -152,7 +154,8 @@ class Process:
         The intervals vary randomly by half. A process that was delayed does not catch up in a burst.
         """
         now_us = self.clock.now_us()
-        due_us = (now_us if self._tick_us is None else self._tick_us) + round(self.rng.uniform(0.5, 1.5) / rate * 1e6)
+        interval_us = round(self.rng.uniform(0.5, LONGEST_INTERVAL) / rate * 1e6)
+        due_us = (now_us if self._tick_us is None else self._tick_us) + interval_us
         self._tick_us = max(now_us, due_us)
         with suppress(TimeoutError):
             async with within((self._tick_us - now_us) / 1e6):

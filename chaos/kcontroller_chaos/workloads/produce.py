@@ -17,6 +17,7 @@ from pytest_kcontroller.cluster.records import ACKS_ALL, Producer
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.wire.errors import ErrorCode
 
+MIN_RATE = 0.01
 DELIVERY_TIMEOUT_S = 120
 """The default of Java's `delivery.timeout.ms`."""
 
@@ -27,7 +28,9 @@ class Produce(RecordWorkload):
 
     kind = "produce"
 
-    rate: float = parameter(5, "bursts per second of each client", least=0.01, most=MAX_RATE)
+    rate: float = parameter(
+        5, "bursts per second of each client; lower in a gate with many partitions", least=MIN_RATE, most=MAX_RATE
+    )
     acks: int | str = parameter("all", "the producer's `acks`", choices=("0", "1", "-1", "all"))
     idempotent: bool = parameter(False, "use an idempotent producer, which also retries when the outcome is unknown")
     batch: int = parameter(1, "greatest number of records in a request", least=1, most=1000)
