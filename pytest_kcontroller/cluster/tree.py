@@ -17,7 +17,7 @@ from pytest_kcontroller.model.cluster import (
     TopicPartition,
     why_unavailable,
 )
-from pytest_kcontroller.model.history import ZkTree
+from pytest_kcontroller.model.history import KraftTree, ZkTree
 from pytest_kcontroller.model.history.codes import Reason, Unfinished
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
@@ -90,6 +90,8 @@ class Tree:
 
     created_zxids: Mapping[str, int] = field(default_factory=dict, compare=False, repr=False)
     """The zxid that created each topic."""
+    is_kraft: bool = field(default=False, repr=False)
+    """Whether this is the state in the log of a KRaft controller, which is no broker."""
 
     def unelected(self) -> str | None:
         """Describes the pending preferred election, or returns None if there is none."""
@@ -179,7 +181,7 @@ class Tree:
 
     def event(self) -> ZkTree:
         """Returns the snapshot as a history event."""
-        return ZkTree(
+        return (KraftTree if self.is_kraft else ZkTree)(
             controller=self.controller,
             controller_owner=hex(self.controller_owner) if self.controller_owner else None,
             epoch=self.epoch,
@@ -387,7 +389,7 @@ def _check_members(tree: Tree, sessions: Mapping[int, int], external: Collection
 
 
 def _check_controller(tree: Tree, sessions: Mapping[int, int], external: Collection[int]) -> str | None:
-    if tree.controller in external:
+    if tree.is_kraft or tree.controller in external:
         return None
     if tree.controller is None or tree.controller not in sessions:
         return Reason(
@@ -447,9 +449,10 @@ def _check_metadata(tree: Tree, metadata: Mapping[int, object]) -> str | None:
             continue  # equal to the first node's metadata, which matches ZooKeeper
         for key, expected, actual in metadata_pairs(tree.event().fields(), metadata[node]):
             if actual != expected:
+                store = "the controller" if tree.is_kraft else "ZooKeeper"
                 return Reason(
                     Unfinished.METADATA,
-                    f"the metadata of node {node} for {key} is {actual}, but ZooKeeper has {expected}",
+                    f"the metadata of node {node} for {key} is {actual}, but {store} has {expected}",
                 )
     return None
 

@@ -11,7 +11,9 @@ from typing import Self
 from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
+from pytest_kcontroller.cluster.admin.requests import delete_topic
 from pytest_kcontroller.cluster.admin.topics import mark_deleted
+from pytest_kcontroller.cluster.capabilities import ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
@@ -27,6 +29,9 @@ class DeleteTopic(AdminAction):
     topic: str = parameter(help="topic name")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+        if not cluster.has(ZNODES):
+            await delete_topic(cluster, self.topic)
+            return ()
         what = f"the topic {self.topic!r} was marked for deletion"
         await cluster.write(what, partial(mark_deleted, name=self.topic))
         return ()

@@ -11,9 +11,11 @@ from typing import Self
 from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.situation import Situation, choose
 from kcontroller_chaos.faults import parameter
-from pytest_kcontroller.cluster.admin.elections import request_preferred_election, select_partitions
+from pytest_kcontroller.cluster.admin.elections import request_election, request_preferred_election, select_partitions
+from pytest_kcontroller.cluster.capabilities import ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
+from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.model.history import HistoryEvent
 
 
@@ -28,6 +30,9 @@ class ElectPreferred(AdminAction):
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         partitions = select_partitions(await cluster.tree(), self.topic)
+        if not cluster.has(ZNODES):
+            await request_election(cluster, partitions, ElectionType.PREFERRED, is_optional=True)
+            return ()
         await cluster.write(
             "a preferred election was requested", partial(request_preferred_election, partitions=partitions)
         )

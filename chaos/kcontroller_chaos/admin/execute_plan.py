@@ -14,6 +14,7 @@ from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.legacy import create_znode
 from pytest_kcontroller.cluster.admin.reassignments import Targets
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition
@@ -43,6 +44,7 @@ class ExecutePlan(AdminAction):
     """
 
     kind = "execute_plan"
+    needs = (BROKERS, ZNODES)
 
     plan: str | Mapping[str, Any] = field(
         hash=False, metadata={"help": "file with reassignment JSON, relative to the campaign file"}

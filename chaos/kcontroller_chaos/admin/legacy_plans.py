@@ -16,6 +16,7 @@ from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin import legacy
 from pytest_kcontroller.cluster.admin.elections import request_preferred_election
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -57,6 +58,7 @@ class LegacyReassign(_Plan):
     """Writes a reassignment plan whose topic, partition and brokers need not exist."""
 
     kind = "legacy_reassign"
+    needs = (BROKERS, ZNODES)
 
     replicas: tuple[int, ...] = parameter((), "broker ids of the new replicas; empty lists the current replicas")
     overwrite: bool = parameter(default=False, help="replace a pending plan, instead of being rejected")
@@ -85,6 +87,7 @@ class LegacyElectPreferred(_Plan):
     """Requests a preferred election for a partition that need not exist, as `--path-to-json-file` does."""
 
     kind = "legacy_elect_preferred"
+    needs = (BROKERS, ZNODES)
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         write = partial(request_preferred_election, partitions=self._partitions(await cluster.tree()))
@@ -97,6 +100,7 @@ class LegacyNotifyIsrChange(_Plan):
     """Announces an ISR change as a leader before Kafka 2.7 does, so that the controller rereads the partition state."""
 
     kind = "legacy_notify_isr_change"
+    needs = (BROKERS, ZNODES)
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         data = encode_partitions(self._partitions(await cluster.tree()))
@@ -110,6 +114,7 @@ class WithdrawRequest(AdminAction):
     """Deletes a pending request's znode, as an operator does with a stuck one. The controller may still complete it."""
 
     kind = "withdraw_request"
+    needs = (BROKERS, ZNODES)
 
     request: str = parameter(help="the kind of request", choices=(REASSIGNMENT, ELECTION, DELETION))
     topic: str = parameter("", "the topic of a deletion request")

@@ -17,6 +17,7 @@ from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin import legacy
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.cluster import TopicState
 from pytest_kcontroller.model.history import HistoryEvent
@@ -41,6 +42,7 @@ class LegacyCreateTopic(AdminAction):
     """Creates a topic without an id on the given brokers, which need not exist, as `--replica-assignment` does."""
 
     kind = "legacy_create_topic"
+    needs = (BROKERS, ZNODES)
 
     topic: str = parameter(help="topic name")
     replicas: tuple[int, ...] = parameter(help="broker ids of partition 0; each further partition rotates them")
@@ -80,6 +82,7 @@ class LegacyAddPartitions(AddPartitions):
     """Adds partitions by rewriting the topic znode without its id, even during a reassignment or deletion."""
 
     kind = "legacy_add_partitions"
+    needs = (BROKERS, ZNODES)
     needs_topic = False
 
     version: int = parameter(1, VERSION_HELP, least=1, most=2)
@@ -102,6 +105,7 @@ class LegacyDeleteTopic(DeleteTopic):
     """Marks a topic for deletion without checking that it exists."""
 
     kind = "legacy_delete_topic"
+    needs = (BROKERS, ZNODES)
     needs_topic = False
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
@@ -126,6 +130,7 @@ class LegacySetConfig(AdminAction):
     """Changes a topic config, and announces it in the notification format of Kafka 0.9 and 0.10.0."""
 
     kind = "legacy_set_config"
+    needs = (BROKERS, ZNODES)
 
     topic: str = parameter(help="topic name")
     setting: str = parameter(help="name of the setting")

@@ -12,21 +12,17 @@ from kcontroller_chaos.admin.add_partitions import AddPartitions
 from kcontroller_chaos.admin.create_topic import CreateTopic
 from kcontroller_chaos.admin.delete_topic import DeleteTopic
 from kcontroller_chaos.admin.elect_preferred import ElectPreferred
-from kcontroller_chaos.admin.responses import check_response
 from kcontroller_chaos.admin.set_config import SetConfig
 from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.elections import request_election, select_partitions
+from pytest_kcontroller.cluster.admin.requests import add_partitions, check_response, delete_topic
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.wire.messages import (
     CreatableTopic,
-    CreatePartitionsRequest,
-    CreatePartitionsTopic,
     CreateTopicsRequest,
-    DeleteTopicsRequest,
-    DeleteTopicState,
     ListPartitionReassignmentsRequest,
 )
 
@@ -75,11 +71,7 @@ class RequestDeleteTopic(DeleteTopic):
     needs_topic = False
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        request = DeleteTopicsRequest(
-            topics=[DeleteTopicState(name=self.topic)], topic_names=[self.topic], timeout_ms=TIMEOUT_MS
-        )
-        (result,) = (await cluster.send_to_controller(request)).responses
-        check_response(result.error_code, result.error_message)
+        await delete_topic(cluster, self.topic, TIMEOUT_MS)
         return ()
 
 
@@ -92,10 +84,7 @@ class RequestAddPartitions(AddPartitions):
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         count = sum(tp.topic == self.topic for tp in (await cluster.tree()).partitions) + self.partitions
-        topic = CreatePartitionsTopic(name=self.topic, count=count, assignments=None)
-        request = CreatePartitionsRequest(topics=[topic], timeout_ms=TIMEOUT_MS, validate_only=False)
-        (result,) = (await cluster.send_to_controller(request)).results
-        check_response(result.error_code, result.error_message)
+        await add_partitions(cluster, self.topic, count, timeout_ms=TIMEOUT_MS)
         return ()
 
     @classmethod

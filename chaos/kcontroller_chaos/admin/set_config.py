@@ -9,13 +9,13 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction
-from kcontroller_chaos.admin.responses import check_response
 from kcontroller_chaos.admin.situation import Situation, choose
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.broker.clients.configs import Resource
 from pytest_kcontroller.broker.clients.incremental_alter_configs import Operation
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
-from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.cluster.admin.requests import check_response
+from pytest_kcontroller.cluster.capabilities import REPORTS, ZNODES
 from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster, R
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka.config import is_dynamic_only_in_kafka
@@ -65,7 +65,7 @@ class SetConfig(AdminAction):
         return not self.topic and is_dynamic_only_in_kafka(self.setting)
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        if self.needs_kafka:  # only a broker can validate it
+        if self.needs_kafka or not cluster.has(ZNODES):  # only a broker can validate the first
             await self._request(cluster)
             return ()
         kind, name = (TOPIC_CONFIGS, self.topic) if self.topic else (BROKER_CONFIGS, DEFAULT)

@@ -23,7 +23,6 @@ from pytest_kcontroller.runtime.platforms import MACOS, USE_LINUX, require_linux
 if TYPE_CHECKING:
     from kcontroller_chaos.backends.run import BackendModule
     from kcontroller_chaos.campaign.file import Campaign
-    from kcontroller_chaos.faults import Fault
     from pytest_kcontroller.model.kafka_config import InvalidSetting
 
 
@@ -171,29 +170,24 @@ class Backend:
                 return replace(invalid, hint=with_place(invalid.hint, invalid.name, campaign.catalogue, in_config=True))
         return None
 
-    def check_has(
-        self,
-        needed: Iterable[Capability[object]],
-        *,
-        where: str = "",
-        release: str | None = None,
-        faults: Iterable[type[Fault]] = (),
-    ) -> None:
-        """Raises NotOnThisBackend for the first missing capability.
+    def runs_kraft(self, release: str | None) -> bool:
+        """Whether its cluster has no ZooKeeper with this release, or with the default one. Raises UsageError."""
+        return self.releases and support.is_kraft(release)
 
-        The error names the backends that have it, and the first of `faults` that needs it.
+    def check_has(
+        self, needed: Mapping[Capability[object], str], *, where: str = "", release: str | None = None
+    ) -> None:
+        """Raises NotOnThisBackend for the first missing capability. Each maps to what needs it.
+
+        The error names the backends that have it.
         """
-        needed = tuple(needed)
-        for capability in needed:
+        for capability, user in needed.items():
             if capability in self.lacks:
                 others = [backend.name for backend in BACKENDS if capability not in backend.lacks]
                 hint = f"use backend {' or '.join(others)}" if others else "no backend supports it"
                 if others and not with_capabilities(needed):
                     hint += ", and remove what is unsupported there: no backend has all that the campaign needs"
-                what = f"backend {self.name!r} does not support {capability}"
-                if user := next((fault for fault in faults if capability in fault.needs), None):
-                    name = user.kind if user.mode is None else f"{user.kind}:{user.mode}"
-                    what += f", which the fault {name} needs"
+                what = f"backend {self.name!r} does not support {capability}, which {user} needs"
                 raise NotOnThisBackend(what, where=where, hint=hint)
         if self.releases:
             support.check_kafka_release_has(needed, where, release)

@@ -78,7 +78,7 @@ class Run(ABC):
 
     def tail(self) -> EventSource:
         """Returns a new reader of the history without ZooKeeper's transactions."""
-        return Tail(self.directory / "history", skip=(Writer.ZOOKEEPER.value,))
+        return Tail(self.directory / "history", skip=(Writer.ZOOKEEPER.value, Writer.KRAFT.value))
 
     @abstractmethod
     def transactions(self) -> EventSource:

@@ -25,6 +25,11 @@ def needs_groups(target: str) -> bool:
     return node_target(target).startswith("coordinator-of:")
 
 
+def needs_znodes(target: str) -> bool:
+    """Returns whether the target is defined by a znode, a ZooKeeper server, or a broker that is the controller."""
+    return f"{target.partition(':')[0]}:" in ("controller:", "new-controller:", "others:", "owner-of:", SERVER_OF)
+
+
 def is_group(target: str) -> bool:
     """Returns whether a fault with this target affects several nodes at once."""
     return target == "others" or target.startswith("rack:")

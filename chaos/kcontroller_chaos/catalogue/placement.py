@@ -132,6 +132,11 @@ def is_znode_trigger(trigger: str) -> bool:
     return trigger.partition(":")[0] in ZNODE_EVENTS
 
 
+def trigger_needs_znodes(trigger: str) -> bool:
+    """Only the steps that the engine itself records need neither ZooKeeper nor the events of built-in nodes."""
+    return trigger.partition(":")[0] not in ("observed", "healed", CONVERGED)
+
+
 def node_target(target: str) -> str:
     """Returns the part of a target that names nodes: `node:1` for `server-of:node:1`, and any other target unchanged."""
     return target.removeprefix(SERVER_OF)

@@ -230,7 +230,7 @@ class Span(TypedDict):
 
 
 class NodeSpan(Span):
-    view: Literal["zookeeper", "node", "client", "program"]
+    view: Literal["zookeeper", "kraft", "node", "client", "program"]
     node: int | None
     session: str | None
 

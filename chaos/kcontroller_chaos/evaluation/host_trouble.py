@@ -46,7 +46,7 @@ def host_trouble(history: History, entries: Iterable[InvariantEntry] = ()) -> li
         if event["since_us"] < ended_us
     ]
     for event in history.of(HostOverload):
-        what = f"the host was overloaded: ZooKeeper expired {event['session']}, which no fault targeted"
+        what = f"the host was overloaded: {history.coordinator} expired {event['session']}, which no fault targeted"
         found.append(Trouble(0, what, str(event["session"])))
     if not history.of(HostStalled):
         return found
@@ -92,7 +92,7 @@ def _harmful_stalls(history: History, ended_us: int) -> Iterator[Trouble]:
             continue
 
         session = loss["session"] if loss["kind"] == "zk.txn" else None
-        what = f"ZooKeeper expired {session}, which no fault targeted" if session else f"node {node} exited"
+        what = f"{history.coordinator} expired {session}, which no fault targeted" if session else f"node {node} exited"
         since_us = min(stall.start_us for stall in time.slowdowns if stall.end_us > from_us)
         yield Trouble(since_us, f"the host was overloaded: it stalled for {seconds(stalled_us)}, and {what}", session)
 

@@ -111,7 +111,7 @@ def elections(history: History) -> list[Election]:
 
     facts = facts_of(history)
     result: list[Election] = []
-    for change in facts.changes:
+    for change in () if history.is_kraft else facts.changes:
         if not isinstance(change, ControllerChange):
             continue
         write = change.write
@@ -134,6 +134,8 @@ def recoveries(
     A new controller or partition leader is attributed to the fault effect that removed the former one. Recovery time counts
     from that effect. If the cluster `converged`, a fault that caused no election had nothing to recover from.
     """
+    if history.is_kraft:  # its log does not say when a broker has taken its role
+        return []
     faults = [fault for fault in faults if not is_workload_target(fault.target)]
     closes = {txn["session"]: txn for txn in history.txns if txn["type"] == "close-session"}
     effects = sorted(_effects(history, faults, closes))

@@ -28,9 +28,9 @@ def stale_leader_notes(history: History, unmeasured: Collection[str]) -> Iterato
     longest_first = sorted(lengths_us.items(), key=lambda entry: -entry[1])
     if periods := [f"for {length_us / 1e6:.0f} s during {name}" for name, length_us in longest_first if length_us]:
         yield (
-            f"a leader that lost ZooKeeper stayed reachable for clients {abridge(periods, limit=3)}; Kafka's clients "
-            "can stay with such a broker until the fault ends or `metadata.max.age.ms` passes, so measure with your "
-            "own client (see the source checkout's docs/3-reference/campaigns.md#measure-with-your-own-client)"
+            f"a leader that lost {history.coordinator} stayed reachable for clients {abridge(periods, limit=3)}; "
+            "Kafka's clients can stay with such a broker until the fault ends or `metadata.max.age.ms` passes, so measure "
+            "with your own client (see the source checkout's docs/3-reference/campaigns.md#measure-with-your-own-client)"
         )
 
 

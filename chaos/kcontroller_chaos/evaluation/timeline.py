@@ -54,7 +54,9 @@ def timeline(history: History, findings: Findings) -> Timeline:
         "started_us": min((int(event["t_us"]) for event in history.of(RunStarted)), default=None),
         "ended_us": max((int(event["t_us"]) for event in history.of(RunEnded)), default=None),
         "last_us": max((int(event["t_us"]) for event in history.events), default=0),
-        "controllers": [*_controllers_by_zookeeper(history), *_controllers_by_node(history)],
+        "controllers": []
+        if history.is_kraft
+        else [*_controllers_by_zookeeper(history), *_controllers_by_node(history)],
         "owners": list(_owners(history, _leader_znodes(findings))),
         "leaders": _leaders(history),
         "sessions": [*_sessions_by_zookeeper(history, nodes), *_sessions_by_client(history)],
@@ -163,7 +165,7 @@ def _sessions_by_zookeeper(history: History, nodes: Mapping[str, int]) -> list[S
         session = str(txn["session"])
         if txn["type"] == "create-session" and session not in spans:
             spans[session] = SessionSpan(
-                view="zookeeper", node=nodes.get(session), session=session, state="alive",
+                view="kraft" if history.is_kraft else "zookeeper", node=nodes.get(session), session=session, state="alive",
                 from_us=txn["t_us"], to_us=None, ended=None,
             )  # fmt: skip
         elif txn["type"] == "close-session" and session in spans:

@@ -29,7 +29,14 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, PEERS, ZOOKEEPER_BYTES, Capability
+from pytest_kcontroller.cluster.capabilities import (
+    BROKERS,
+    CONTROL_LINKS,
+    DATA_LINKS,
+    PEERS,
+    ZOOKEEPER_BYTES,
+    Capability,
+)
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.model.toxics import Stream, Toxic
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -111,7 +118,7 @@ class OnControl(ToxicFault):
     mode = "control"
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
-    needs: ClassVar[tuple[Capability[object], ...]] = (PEERS,)
+    needs: ClassVar[tuple[Capability[object], ...]] = (PEERS, CONTROL_LINKS)
     plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()

@@ -13,7 +13,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.zookeeper.session import Delete, ZkError
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER
@@ -32,7 +32,7 @@ at_s = 2
 """
     keeps_session = targets_controller_only = interruptible = True
     claims = (SESSION,)
-    needs = (BROKERS,)
+    needs = (BROKERS, ZNODES)
 
     def declared_effects(self) -> Sequence[effects.Effect]:
         return ()

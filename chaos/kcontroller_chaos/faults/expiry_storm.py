@@ -15,6 +15,7 @@ from kcontroller_chaos.faults._reactions import expiry_s, wait_reaction
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
+from pytest_kcontroller.cluster.capabilities import ZNODES
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
@@ -26,6 +27,7 @@ class ExpiryStorm(Fault):
     """
 
     kind = "expiry_storm"
+    needs = (ZNODES,)
     example = """\
 [[faults]]
 kind = "expiry_storm"

@@ -16,6 +16,7 @@ from kcontroller_chaos.faults._links import BOTH, link_of
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnClient, OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
+from pytest_kcontroller.cluster.capabilities import ZNODES
 from pytest_kcontroller.infra.link_faults import min_delay_us
 from pytest_kcontroller.model.toxics import Stream, Toxic, slow_toxics
 
@@ -106,7 +107,7 @@ class LatencyControl(Latency, OnControl):
 class LatencyZooKeeper(Latency, OnZooKeeper):
     """Affects the node's ZooKeeper connection. A delay of half the session timeout may expire the session."""
 
-    needs = ()
+    needs = (ZNODES,)
     random_delay_ms = (20, 250)  # pings must return before the client drops the connection
 
 

@@ -28,7 +28,15 @@ from kcontroller_chaos.faults._reactions import expiry_s, session_now, wait_reac
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.base import gather_all
-from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, PEERS, REPORTS, ZOOKEEPER_BYTES
+from pytest_kcontroller.cluster.capabilities import (
+    BROKERS,
+    CONTROL_LINKS,
+    DATA_LINKS,
+    PEERS,
+    REPORTS,
+    ZNODES,
+    ZOOKEEPER_BYTES,
+)
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import cpu_wait_s
@@ -68,6 +76,7 @@ class ResetZooKeeper(Reset):
     """Resets the node's ZooKeeper connection. The session survives if the node resumes it in time."""
 
     mode = "zookeeper"
+    needs = (ZNODES,)
     keeps_session = True
     claims = (PROCESS, SESSION)
 
@@ -106,7 +115,7 @@ class ResetControl(Reset):
     mode = "control"
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
-    needs = (PEERS,)
+    needs = (PEERS, CONTROL_LINKS)
     plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()

@@ -20,7 +20,7 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.faults._reactions import expiry_s
 from kcontroller_chaos.injection import SESSION, Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
+from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE, ZNODES
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,6 +45,7 @@ class Natural(SessionExpiry, CutFault):
     """Drops all traffic on the node's ZooKeeper link until ZooKeeper expires the session."""
 
     mode = "natural"
+    needs = (ZNODES,)
 
     def declared_effects(self) -> Sequence[effects.Effect]:
         return effects.LinkCut(link=effects.ZOOKEEPER), effects.SessionEnd()
@@ -72,6 +73,7 @@ class Server(SessionExpiry):
     """A second client resumes the session and closes it, as the ZooKeeper FAQ suggests for testing expiry."""
 
     mode = "server"
+    needs = (ZNODES,)
 
     def declared_effects(self) -> Sequence[effects.Effect]:
         return (effects.SessionEnd(at_once=True),)

@@ -14,7 +14,7 @@ from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import RETRY_US, impair, restore, wait_zookeeper_silent, zookeeper_streams
 from kcontroller_chaos.faults._reactions import wait_reaction
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.model.toxics import Stream, Toxic, cut_toxics
 
@@ -31,6 +31,7 @@ class SessionFlap(Fault):
     """
 
     kind = "session_flap"
+    needs = (ZNODES,)
     example = """\
 [[faults]]
 kind = "session_flap"

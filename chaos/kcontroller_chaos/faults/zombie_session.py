@@ -20,7 +20,7 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.faults._reactions import EXPIRY_TIMEOUTS, has_session_ended
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.toxics import RESET_PEER, Stream, Toxic
 
@@ -34,6 +34,7 @@ class ZombieSession(Fault):
     """
 
     kind = "zombie_session"
+    needs = (ZNODES,)
     example = """\
 [[faults]]
 kind = "zombie_session"

@@ -12,13 +12,14 @@ from typing import Any
 
 from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps, read_commit_delays
 from kcontroller_chaos.history.committed import read_all
+from kcontroller_chaos.history.kraft import restate
 from kcontroller_chaos.history.lines import KnownLines, as_line, read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn
 from kcontroller_chaos.history.txn_cache import TxnCache
 from kcontroller_chaos.history.typed import ZkTreeLine, ZkTxnLine, returns_lines, yields_rows
 from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
-from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, ZkTree
+from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, RunKraft, ZkTree
 from pytest_kcontroller.model.history.event import HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -106,6 +107,16 @@ class History:
         """The ids of the nodes that only control. Empty unless the cluster has `controllers`."""
         return tuple(node for event in self.of(RunControllers) for node in event["nodes"])
 
+    @property
+    def is_kraft(self) -> bool:
+        """Whether the cluster is one of Kafka 4. Its `zk.txn` events restate the controller's log."""
+        return bool(self.of(RunKraft))
+
+    @property
+    def coordinator(self) -> str:
+        """Names what keeps the nodes' sessions and the cluster's state, for messages."""
+        return "the controller" if self.is_kraft else "ZooKeeper"
+
     @cached_property
     def statuses(self) -> dict[int, Event]:
         """The final `node.status` event of each node that was running at the end."""
@@ -147,6 +158,9 @@ def read_history(
         cut += [file.cut] if file.cut else []
     if legacy:
         complete_events(sorted(events, key=_ORDER), directory)
+    if any(event["kind"] == RunKraft.kind for event in events):
+        events, problem = restate(events)
+        log_error = log_error or problem
     history = build_history(events, tuple(cut), log_error, OperationsFile(directory.parent / FILE_NAME))
     return replace(history, schema=0 if legacy else stored_schema(directory.absolute().parent))
 

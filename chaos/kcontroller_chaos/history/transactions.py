@@ -14,9 +14,10 @@ from typing import Annotated, Any
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event
 from pytest_kcontroller.model.history.fields import Session
 from pytest_kcontroller.model.text import format_item, format_value, json_or_none
+from pytest_kcontroller.model.wording import abridge
 from pytest_kcontroller.zookeeper.session import BadVersionError, NodeExistsError, NoNodeError, NotEmptyError
 from pytest_kcontroller.zookeeper.txn import Op, Txn
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
+from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, TOPICS, parse_state_path
 
 ZOOKEEPER = "zookeeper"
 WIPE = "wipe"
@@ -32,6 +33,8 @@ _ERRORS: Mapping[int, str] = {
     NodeExistsError.code: "the znode already exists",
     NotEmptyError.code: "the znode has children",
 }
+
+_OPTIONAL = ("error", "ops", "restated")
 
 JsonOp = Mapping[str, Any]
 
@@ -51,11 +54,12 @@ class ZkTxn(HistoryEvent):
     ]
     error: Annotated[int | None, About("ZooKeeper's error code, if a single request was rejected")] = None
     ops: Annotated[list[dict[str, Any]] | None, About("the operations; see below")] = None
+    restated: Annotated[bool | None, About("true if it restates a `kraft.batch`; such a line is never stored")] = None
 
     def fields(self) -> dict[str, object]:
-        """Returns the event's fields, without `error` and `ops` if they are None."""
+        """Returns the event's fields, without the optional ones that are None."""
         fields = HistoryEvent.fields(self)
-        return {name: value for name, value in fields.items() if value is not None or name not in ("error", "ops")}
+        return {name: value for name, value in fields.items() if value is not None or name not in _OPTIONAL}
 
     def weight(self) -> Rank:
         """Ranks the event: sessions, /controller and failed epoch checks, then partition states, then other writes."""
@@ -89,7 +93,19 @@ class ZkTxn(HistoryEvent):
         return [op for op in self.ops if isinstance(op, dict)] if isinstance(self.ops, list) else []
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
+        if self.restated:
+            return self._as_in_kraft(focus)
         return f"{self._summary(focus)}; zxid {_hex(self.zxid)}"
+
+    def _as_in_kraft(self, focus: Focus) -> str:
+        broker = f"node {focus.nodes[self.session]}" if self.session in focus.nodes else "a broker"
+        if self.type == "create-session":
+            return f"unfences {broker}"
+        if self.type == "close-session":
+            return f"fences {broker}, {'which has shut down' if self.cxid else 'whose session has expired'}"
+        ops = sorted(self.accepted, key=lambda op: (_partition(op) != focus.partition, _partition(op) is None))
+        changes = list(dict.fromkeys(filter(None, map(_describe_kraft_change, ops))))
+        return abridge(changes, limit=MAX_OPS_SHOWN) or "starts"
 
     def _summary(self, focus: Focus) -> str:
         session = self.session
@@ -145,6 +161,19 @@ def _describe_op(op: JsonOp) -> str:
         named = (("leader", "leader"), ("isr", "ISR"), ("controller_epoch", "controller epoch"))
         return f"{path}: " + ", ".join(f"{name} {format_item(value.get(key))}" for key, name in named)
     return f"{op['type']} {path}"
+
+
+def _describe_kraft_change(op: JsonOp) -> str | None:
+    folder, _, name = op["path"].rpartition("/")
+    if folder == TOPICS:
+        return f"{'deletes' if op['type'] == 'delete' else 'assigns the replicas of'} the topic {name}"
+    if op["type"] == "delete":
+        return None
+    if (partition := _partition(op)) is not None:
+        state = json_or_none(op["data"])
+        eligible = f", eligible {state['elr']}" if state["elr"] else ""
+        return f"{partition}: leader {state['leader']}, ISR {state['isr']}{eligible}"
+    return f"changes the config of {name}" if folder.startswith("/config/") else None
 
 
 def txn_event(txn: Txn, seq: int, t_us: int) -> dict[str, Any]:

@@ -14,11 +14,12 @@ from typing import Any, get_type_hints
 from kcontroller_chaos.effects import decode_effect
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.history.upgrade import ADDED_FIELDS
-from pytest_kcontroller.model.history import FaultAsked, NodeMetadata, ZkTree
+from pytest_kcontroller.model.history import FaultAsked, KraftTree, NodeMetadata, ZkTree
 from pytest_kcontroller.model.history.engine import AdminEvent
 from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, field_names
 from pytest_kcontroller.model.history.fields import COLUMNS
 from pytest_kcontroller.model.shapes import (
+    BOOLEAN,
     INTEGER,
     OBJECT,
     STRING,
@@ -90,9 +91,14 @@ _METADATA_PARTITION = record(
     {"leader": INTEGER, "leader_epoch": INTEGER, "partition_epoch": optional(INTEGER), "isr": list_of(INTEGER)}
 )
 _REFINED: Mapping[type[HistoryEvent], Mapping[str, Shape]] = {
-    ZkTxn: {"error": optional(nullable(INTEGER)), "ops": optional(list_of(replace(OBJECT, content=_operation)))},
+    ZkTxn: {
+        "restated": optional(nullable(BOOLEAN)),
+        "error": optional(nullable(INTEGER)),
+        "ops": optional(list_of(replace(OBJECT, content=_operation))),
+    },
     FaultAsked: {"effects": nullable(list_of(replace(OBJECT, content=_effect)))},
     ZkTree: {"partitions": list_of(_TREE_PARTITION)},
+    KraftTree: {"partitions": list_of(_TREE_PARTITION)},
     NodeMetadata: {
         "metadata": record(
             {"controller": nullable(INTEGER), "brokers": OBJECT, "partitions": mapping_of(_METADATA_PARTITION)}

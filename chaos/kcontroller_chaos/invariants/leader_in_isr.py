@@ -28,6 +28,7 @@ class LeaderInIsr(Invariant):
     kind = SAFETY
     expected = "the leader is -1 or in the ISR, only assigned replicas join it, and no forbidden election occurs"
     source = "kafka.controller.PartitionLeaderElectionAlgorithms; KIP-497 for changes of the ISR"
+    on_kraft = True
 
     def check(self, history: History) -> Verdict:
         checks = 0

@@ -43,7 +43,7 @@ class NodesStayUp(Invariant):
         tree = history.tree
         ready = history.of(NodeReady)
         if tree is None and not ready and not history.of(RunEnded):
-            return Verdict.unknown("the run did not finish: no zk.tree event")
+            return Verdict.unknown("the run did not finish: its final state is missing")
 
         responding = sorted({*history.statuses, *history.metadata} if history.controllers else history.statuses)
         checks = max(len(responding), len({event["node"] for event in ready}), 1)

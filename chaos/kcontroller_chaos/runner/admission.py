@@ -34,7 +34,7 @@ from kcontroller_chaos.runner.targets import (
     target_session,
 )
 from pytest_kcontroller.cluster.capabilities import BROKERS
-from pytest_kcontroller.cluster.contract import Cluster, NodeSession
+from pytest_kcontroller.cluster.contract import Cluster, NodeSession, coordinator_of
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import FaultAsked, ZkState
@@ -304,7 +304,7 @@ class Admission:
     def _check_connected(self, on: Injection, session: NodeSession | None) -> None:
         reports = self.feed.of(ZkState.kind)
         if session is None or not session.connected or reports_disconnected(reports, on.node, on.session):
-            raise EnvironmentFailure(f"node {on.node} is not connected to ZooKeeper")
+            raise EnvironmentFailure(f"node {on.node} is not connected to {coordinator_of(self.cluster)}")
 
 
 def _optional_timeout_s(action: Action) -> float:

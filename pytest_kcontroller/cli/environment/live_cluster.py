@@ -15,7 +15,7 @@ from pytest_kcontroller.cli.output.json_output import print_json_line
 from pytest_kcontroller.cli.output.text import columns, labelled
 from pytest_kcontroller.cluster.admin.session import open_session
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.cluster.capabilities import REPORTS, ZNODES
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -95,14 +95,16 @@ async def run_cluster(
     backend: Backend, settings: ClusterSettings, directory: Path, topics: list[Topic], emit: Emit
 ) -> None:
     """Runs the cluster until cancelled. Raises StartError, or EnvironmentFailure if ZooKeeper exits."""
-    print(f"starting ZooKeeper and {pluralize(len(settings.all_ids), 'node')} ...", flush=True)
+    coordinator = "a KRaft controller" if backend.runs_kraft(settings.kafka_release) else "ZooKeeper"
+    print(f"starting {coordinator} and {pluralize(len(settings.all_ids), 'node')} ...", flush=True)
     watcher = Watcher()
     run = backend.load().new_run(settings, directory)
     assert isinstance(run, ProcessRun)
     run.on_exit = watcher.on_exit
 
     async def scenario(_: Run) -> None:
-        await run.cluster.unless_failed(_serve(run.cluster, watcher, topics, emit))
+        serve = _serve if run.cluster.has(ZNODES) else _serve_kraft
+        await run.cluster.unless_failed(serve(run.cluster, watcher, topics, emit))
 
     try:
         await perform(run, scenario)
@@ -116,21 +118,30 @@ async def _serve(cluster: RealCluster, watcher: Watcher, topics: list[Topic], em
     async with Nursery() as tasks:
         tasks.start(_check_zookeeper(cluster, watcher), name="guard")
         session = await open_session(connector, servers, watcher.on_session_event)
-        for topic in topics:
-            rejection = await cluster.create_topic(
-                topic.name, partitions=topic.partitions, replication_factor=topic.replicas
-            )
-            if rejection is not None:
-                print(f"{rejection.describe()}; used the striped strategy instead", flush=True)
-        await cluster.wait_for_controller(timeout_s=scaled(WAIT_S))
-        await cluster.wait_until_converged(timeout_s=scaled(WAIT_S))
-        await _emit_up(cluster, topics, emit)
+        await _come_up(cluster, topics, emit)
         while True:
             try:
                 await _watch(cluster, session, watcher, emit)
             finally:
                 await session.close()
             session = await open_session(connector, servers, watcher.on_session_event)
+
+
+async def _serve_kraft(cluster: RealCluster, watcher: Watcher, topics: list[Topic], emit: Emit) -> None:
+    await _come_up(cluster, topics, emit)
+    while isinstance(event := await watcher.events.get(), Exit):
+        _emit_exit(cluster, event, emit)
+
+
+async def _come_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> None:
+    for topic in topics:
+        rejection = await cluster.create_topic(
+            topic.name, partitions=topic.partitions, replication_factor=topic.replicas
+        )
+        if rejection is not None:
+            print(f"{rejection.describe()}; used the striped strategy instead", flush=True)
+    await cluster.wait_until_converged(timeout_s=scaled(WAIT_S))
+    await _emit_up(cluster, topics, emit)
 
 
 async def _check_zookeeper(cluster: RealCluster, watcher: Watcher) -> None:
@@ -159,7 +170,7 @@ async def _emit_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> Non
         "\n".join(_overview(cluster, tree, topics)),
         "up",
         bootstrap_servers=_bootstrap_servers(cluster, tree),
-        zookeeper=cluster.zookeeper.connect_string,
+        **({"zookeeper": cluster.zookeeper.connect_string} if cluster.has(ZNODES) else {}),
         session_timeout_ms=_negotiated_timeout_ms(cluster),
         logs=str(cluster.directory / "logs"),
         topics=[{"name": t.name, "partitions": t.partitions, "replication_factor": t.replicas} for t in topics],
@@ -186,7 +197,7 @@ def _bootstrap_servers(cluster: RealCluster, tree: Tree) -> list[str]:
 def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str]:
     fields = [
         ("bootstrap servers", ",".join(_bootstrap_servers(cluster, tree))),
-        ("ZooKeeper", cluster.zookeeper.connect_string),
+        *([("ZooKeeper", cluster.zookeeper.connect_string)] if cluster.has(ZNODES) else []),
         ("session timeout", f"{_negotiated_timeout_ms(cluster)} ms"),
         ("logs", str(cluster.directory / "logs")),
     ]
@@ -219,11 +230,8 @@ async def _watch(cluster: RealCluster, session: ZkSession, watcher: Watcher, emi
     previous = await _read_controller(cluster, session)
     while True:
         match await watcher.events.get():
-            case Exit(node, status):
-                running = ", ".join(map(str, cluster.all_running)) or "none"
-                log = cluster.process(node).log
-                message = f"node {node} {_describe_exit(status)}; running nodes: {running}; log: {log}"
-                emit(message, "exit", node=node, exit_status=status, running=list(cluster.all_running), log=str(log))
+            case Exit() as exited:
+                _emit_exit(cluster, exited, emit)
                 continue
             case StateEvent(SessionState.SUSPENDED):
                 continue
@@ -238,6 +246,14 @@ async def _watch(cluster: RealCluster, session: ZkSession, watcher: Watcher, emi
             message = "no controller" if controller is None else f"controller: node {controller}, epoch {epoch}"
             emit(message, "controller", controller=controller, epoch=epoch)
             previous = current
+
+
+def _emit_exit(cluster: RealCluster, exited: Exit, emit: Emit) -> None:
+    node = exited.node
+    running = ", ".join(map(str, cluster.all_running)) or "none"
+    log = cluster.process(node).log
+    message = f"node {node} {_describe_exit(exited.status)}; running nodes: {running}; log: {log}"
+    emit(message, "exit", node=node, exit_status=exited.status, running=list(cluster.all_running), log=str(log))
 
 
 async def _read_controller(cluster: RealCluster, session: ZkSession) -> tuple[int | None, int]:

@@ -191,10 +191,35 @@ def _kafka(name: str) -> Finding:
 
 def _kafka_release(name: str, release: str) -> Finding:
     from kcontroller_chaos.search.signals import run_interruptibly
+    from pytest_kcontroller.cluster.support import is_kraft
     from pytest_kcontroller.infra.kafka.smoke_test import try_release
 
+    if is_kraft(release):
+        return Finding(name, OK, f"a controller and a broker started in {run_interruptibly(_try_kraft(release)):.1f} s")
     seconds, jars = run_interruptibly(try_release(release))
     return Finding(name, OK, f"a broker registered and became controller after {seconds:.1f} s; its jars are in {jars}")
+
+
+async def _try_kraft(release: str) -> float:
+    """Returns how many seconds a cluster of one broker takes to start."""
+    from kcontroller_chaos.backends import kafka
+    from kcontroller_chaos.backends.run import Run, perform
+    from pytest_kcontroller.cluster.base import ClusterSettings
+    from pytest_kcontroller.infra.supervision.directories import session_directory
+
+    started_us = []
+
+    async def note_start(run: Run) -> None:
+        started_us.append(run.clock.now_us())
+
+    kafka.check(None, release)
+    with session_directory() as directory:
+        run = kafka.new_run(ClusterSettings(nodes=1, kafka_release=release), directory)
+        try:
+            await perform(run, note_start)
+        finally:
+            run.close()
+    return started_us[0] / 1e6
 
 
 def _spark(name: str) -> Finding:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
+from pytest_kcontroller.cluster.support import check_kraft_settings
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, MIN_SESSION_MS
 from pytest_kcontroller.model.text import clean_pasted
@@ -114,6 +115,8 @@ def run(args: argparse.Namespace) -> int:
         **choices,
     )
     check_controllers(settings, on_kafka=backend.releases, where="--controllers")
+    if backend.runs_kraft(args.kafka_release):
+        check_kraft_settings(settings)
     backend.check_platform(zookeeper_image=image is not None)
     backend.load().check(image, args.kafka_release)
     emit = event_printer(as_json=args.json)

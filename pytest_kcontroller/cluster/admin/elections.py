@@ -38,11 +38,13 @@ async def request_preferred_election(session: ZkSession, *, partitions: Sequence
         ) from None
 
 
-async def request_election(cluster: Cluster, partitions: Sequence[TopicPartition], kind: ElectionType) -> None:
+async def request_election(
+    cluster: Cluster, partitions: Sequence[TopicPartition], kind: ElectionType, *, is_optional: bool = False
+) -> None:
     """Sends the request to the controller. In an unclean election, partitions with a live leader keep it.
 
-    Raises UsageError if there is no controller or a partition cannot get a leader, and EnvironmentFailure without a
-    response.
+    Raises UsageError if there is no controller or a partition cannot get a leader, unless that `is_optional`. Raises
+    EnvironmentFailure without a response.
     """
     topics: dict[str, list[int]] = {}
     for tp in partitions:
@@ -51,15 +53,15 @@ async def request_election(cluster: Cluster, partitions: Sequence[TopicPartition
     request = ElectLeadersRequest(
         election_type=int(kind), topic_partitions=selected, timeout_ms=round(scaled(REQUEST_S) * 1000)
     )
-    _check_response(await cluster.send_to_controller(request))
+    _check_response(await cluster.send_to_controller(request), is_optional=is_optional)
 
 
-def _check_response(response: ElectLeadersResponse) -> None:
+def _check_response(response: ElectLeadersResponse, *, is_optional: bool) -> None:
     if response.error_code != ErrorCode.NONE:
         raise UsageError(
             f"the controller rejected the election: {ErrorCode(response.error_code).name}", hint="try again"
         )
-    for topic in response.replica_election_results:
+    for topic in () if is_optional else response.replica_election_results:
         for result in topic.partition_result:
             if result.error_code not in (ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED):
                 reason = result.error_message or ErrorCode(result.error_code).name

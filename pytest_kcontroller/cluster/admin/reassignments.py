@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Container, Mapping, Sequence
 from functools import partial
 
+from pytest_kcontroller.cluster.capabilities import ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
@@ -87,7 +88,7 @@ async def submit_reassignment(
     cluster: Cluster, topic: str, targets: Targets, *, by_request: bool, cancels: bool = False
 ) -> dict[TopicPartition, str]:
     """Writes the znode, or sends a request and returns its errors. Raises UsageError if every partition has one."""
-    if not by_request:
+    if not by_request and cluster.has(ZNODES):
         what = f"a reassignment of {topic!r} was {'cancelled' if cancels else 'requested'}"
         await cluster.write(what, partial(request_reassignment, targets=targets))
         return {}

@@ -92,9 +92,13 @@ class NodeKind(ABC, Generic[N]):
     async def launch(self, node: int) -> None:
         process = self.nodes[node]
         if not process.alive:
-            self._host.relays.link(node).begin()
+            self._begin_sessions(node)
         await process.launch()
         await self._context.on_launch(node)
+
+    def _begin_sessions(self, node: int) -> None:
+        """From now on, the node's sessions are those of a new process."""
+        self._host.relays.link(node).begin()
 
     async def wait_ready(self, node: int) -> None:
         await self.nodes[node].wait_ready(self._cluster.not_ready_reason)

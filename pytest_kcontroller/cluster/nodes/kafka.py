@@ -21,6 +21,7 @@ from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.base import NodeTraits
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS
 from pytest_kcontroller.cluster.contract import CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE
+from pytest_kcontroller.cluster.hosts.base import Machine
 from pytest_kcontroller.cluster.hosts.docker.machine import HostNetworkMachine
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.kafka_internal_topics import create_on_demand
@@ -28,7 +29,6 @@ from pytest_kcontroller.cluster.nodes.kafka_processes import CommandNode, ImageN
 from pytest_kcontroller.cluster.nodes.kafka_routes import ListenerRelays, named_address, write_hosts
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
-from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.kafka.broker import (
     JVM,
     START_S,
@@ -39,7 +39,7 @@ from pytest_kcontroller.infra.kafka.broker import (
 )
 from pytest_kcontroller.infra.kafka.config import find_ignored
 from pytest_kcontroller.infra.kafka.image import KafkaImage, inspect_image
-from pytest_kcontroller.infra.kafka.inspection import broker_jar, check_available, check_log_dirs
+from pytest_kcontroller.infra.kafka.inspection import broker_jar, check_available, check_log_dirs, java_for
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 from pytest_kcontroller.infra.kafka.sources import selected_source
 from pytest_kcontroller.infra.timing import scaled
@@ -70,6 +70,7 @@ class KafkaNodes(NodeKind[SupervisedNode]):
 
     traits = NodeTraits(stop_s=STOP_S, stop_statuses=(TERMINATED,), conflict_statuses=(STARTUP_FAILED,))
     by_name = True
+    settings_kind = BrokerSettings
     _jars: Path
     _image: KafkaImage
     _relays: ListenerRelays | None = None
@@ -80,15 +81,15 @@ class KafkaNodes(NodeKind[SupervisedNode]):
         if self._host.containers:
             hint = "run Kafka brokers as local processes, or use built-in nodes in Docker"
             raise NotOnThisBackend("Apache Kafka brokers cannot run in Docker containers", hint=hint)
-        # A shrunk campaign names the default selectors, which are Kafka's.
-        selectors = {key: choice for key, choice in self._settings.selectors.items() if choice != key.replace("_", "-")}
-        if selectors and not self._settings.controllers:
+        if (selectors := self._settings.own_selectors) and not self._settings.controllers:
             hint = "set `controllers = 2`, so that built-in nodes control the brokers, or use another backend"
             raise NotOnThisBackend(f"Apache Kafka brokers do not support leader selectors: {selectors}", hint=hint)
         if mutant := self._settings.mutant:
             hint = "remove the setting, or use another backend"
             raise NotOnThisBackend(f"Apache Kafka brokers do not support mutants: {mutant}", hint=hint)
         self._source = source = selected_source(self._settings.kafka_release)
+        if source.is_kraft and self.settings_kind is BrokerSettings:
+            raise support.not_on_kraft("this command")
         check_log_dirs(source, self._settings.log_dirs)
         self.capabilities = support.of_kafka_release(str(source))
         separate = DATA_LINKS in self.capabilities
@@ -124,6 +125,9 @@ class KafkaNodes(NodeKind[SupervisedNode]):
             raise EnvironmentFailure(f"config: {ignored.what}", hint=ignored.hint)
         if self._relays is not None and not await self._has_separate_planes(self._relays):
             self.capabilities = tuple(capability for capability in self.capabilities if capability is not DATA_LINKS)
+        self._follow_internal_topics()
+
+    def _follow_internal_topics(self) -> None:
         following = create_on_demand(self._cluster, self._overrides, lambda: [node.log for node in self.nodes.values()])
         self._internal_topics = asyncio.create_task(following, name="create internal topics")
 
@@ -163,16 +167,21 @@ class KafkaNodes(NodeKind[SupervisedNode]):
         if self._source.kind == "image":
             machine = HostNetworkMachine(node, machine.work, self._image.id)
             return ImageNode(self._image.words, BrokerFiles(**files), machine, run, on_exit)
-        jvm = (*JVM, f"-Djdk.net.hosts.file={write_hosts(links, machine, self._ids_with(node))}")
+        jvm = (*JVM, f"-Djdk.net.hosts.file={self._write_hosts(machine, node)}")
         version = self._source.value
         classpath = f"{self._jars}/*"
-        settings = BrokerSettings(**files, version=version, java=find_java(), classpath=classpath, jvm=jvm)
+        settings = self.settings_kind(
+            **files, version=version, java=java_for(self._source), classpath=classpath, jvm=jvm
+        )
         return JarsNode(settings, machine, run, on_exit)
 
     async def introduce(self, node: int) -> None:
         if self._relays is None:
             for other in self.nodes.values():
-                write_hosts(self._host.links, other.machine, self._ids_with(node))
+                self._write_hosts(other.machine, node)
+
+    def _write_hosts(self, machine: Machine, joining: int) -> Path:
+        return write_hosts(self._host.links, machine, self._ids_with(joining))
 
     def _listeners(self, node: int) -> dict[str, Address]:
         planes = self._planes | {CLIENT: CLIENT_PLANE}
@@ -207,7 +216,7 @@ class KafkaNodes(NodeKind[SupervisedNode]):
     async def not_ready_reason(self, node: int) -> str | None:
         """Only an Apache release is known to log its start. Any other node must respond on all its listeners."""
         if self._source.is_apache_release:
-            started = BrokerSettings.has_started(self.nodes[node].log, 0)
+            started = self.settings_kind.has_started(self.nodes[node].log, 0)
             return None if started else "it is registered but still starting"
         for name, address in self._listeners(node).items():
             client = RequestClient(SocketTransport(), address)

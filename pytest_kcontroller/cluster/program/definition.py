@@ -13,6 +13,7 @@ from pytest_kcontroller.cluster.capabilities import (
     MAIN_PROCESSES,
     PEERS,
     PROGRAM_CAPABILITIES,
+    WITHOUT_KRAFT,
     Capability,
 )
 from pytest_kcontroller.cluster.program.accounts import Account, account_of, can_switch_user, current_user
@@ -113,7 +114,7 @@ class Program:
         """The capabilities of a cluster that runs this program. Links between nodes need a peer placeholder."""
         hosted = (CONTAINERS,) if self.image else (MAIN_PROCESSES, *ENSEMBLE_LINK_CAPABILITIES)
         linked = (PEERS,) if self.uses("peers") or self.uses("peer:N") or self.advertises else ()
-        return (*PROGRAM_CAPABILITIES, *hosted, *linked)
+        return (*PROGRAM_CAPABILITIES, *WITHOUT_KRAFT, *hosted, *linked)
 
     @property
     def shell_syntax_hint(self) -> str:

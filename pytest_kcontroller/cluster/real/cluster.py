@@ -130,9 +130,7 @@ class RealCluster(BaseCluster):
                 data_links=self.has(DATA_LINKS),
             )
         )
-        for server in host.zookeeper.servers.values():
-            self.monitor.watch("ZooKeeper has exited", server.log.name, server.wait_ended())
-        self.monitor.watch("the session relays have exited", "session-relay.log", host.relays.wait_ended())
+        self._watch_zookeeper()
         self.monitor.watch("the proxy server has exited", "toxiproxy.log", host.links.wait_ended())
         await kind.start_helpers()
         self._providers = (
@@ -143,11 +141,19 @@ class RealCluster(BaseCluster):
             *kind.providers(),
             *host.providers(),
         )
-        await self.unless_failed(self._servers.open_admin())
+        await self.unless_failed(self._open_admin())
         for node in self.settings.all_ids:
             kind.nodes[node] = kind.create(node)
         await self.unless_failed(kind.start_all())
         self.capabilities = kind.capabilities  # running nodes may show that they lack one
+
+    def _watch_zookeeper(self) -> None:
+        for server in self.zookeeper.servers.values():
+            self.monitor.watch("ZooKeeper has exited", server.log.name, server.wait_ended())
+        self.monitor.watch("the session relays have exited", "session-relay.log", self.host.relays.wait_ended())
+
+    async def _open_admin(self) -> None:
+        await self._servers.open_admin()
 
     async def stop(self, *, keep_log_in: Path | None = None) -> None:
         """Stops the nodes, then the infrastructure. `keep_log_in` receives ZooKeeper's transaction log.
@@ -222,7 +228,7 @@ class RealCluster(BaseCluster):
     async def add_node(self) -> int:
         async with self._joining:  # so that each new node gets its own id and is introduced to earlier ones
             node = self._next_node_id()
-            await self.links.add(node, self.host.relays.addresses[node])
+            await self.links.add(node, self.host.zk_link_ends(node))
             await self.replication_holds.cut_links_to(node)
             await self._kind.introduce(node)
             self._kind.nodes[node] = self._kind.create(node)

@@ -10,11 +10,13 @@ from functools import lru_cache
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError
-from pytest_kcontroller.infra.jvm.java import find_java
+from pytest_kcontroller.infra.jvm.java import JavaRequirement, find_java
 from pytest_kcontroller.infra.kafka import JARS_VARIABLE, releases
 from pytest_kcontroller.infra.kafka.image import inspect_image
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, broker_jars_in, check_jars_available, not_installed
 from pytest_kcontroller.infra.kafka.sources import KafkaSource
+
+KRAFT_JAVA = 17
 
 
 def check_available(source: KafkaSource) -> None:
@@ -26,14 +28,19 @@ def check_available(source: KafkaSource) -> None:
             problem = "is not executable" if "/" in program and Path(program).exists() else "was not found"
             raise UsageError(f"the program {program!r} {problem}", where=str(source), hint="check its path and mode")
     elif source.is_apache_release:
-        find_java()
+        java_for(source)
         check_jars_available(source.value)
     else:
         jar = broker_jar(source)
         if _class(jar, "KafkaRaftServer") and not _class(jar, "KafkaServer"):
-            hint = "use jars that are based on Kafka 3.9 or older"
+            hint = "name a release of Apache Kafka, such as 4.4.0, or use jars that are based on Kafka 3.9 or older"
             raise UsageError(f"{jar.name} has no ZooKeeper mode", where=str(source), hint=hint)
         find_java()
+
+
+def java_for(source: KafkaSource) -> Path:
+    """Raises EnvironmentFailure if no Java is new enough."""
+    return find_java(JavaRequirement(source.name, KRAFT_JAVA) if source.is_kraft else None)
 
 
 def broker_jar(source: KafkaSource) -> Path:

@@ -52,6 +52,7 @@ class OutageCoverage:
     runs_with_idle_topics: int = 0
     idle_topics: tuple[str, ...] = ()  # topics and partitions without a producer
     is_apache_kafka: bool = False  # its brokers do not record when an election ends
+    is_kraft: bool = False
     request_timeouts_s: tuple[float | None, ...] = (None,)  # those of the measured runs; None is one that is not known
     session_timeouts_s: tuple[float | None, ...] = (None,)
 
@@ -91,6 +92,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
         "setup",
         "info.system IS NOT NULL AS is_service",
         "info.versions.kafka IS NOT NULL AS is_apache_kafka",
+        "info.versions.kafka IS NOT NULL AND info.versions.zookeeper IS NULL AS is_kraft",
         "result.outages.*",
         "transform(result.outages.longest, o -> coalesce(o.fault, '')) AS ids",
         "result.client_effects",
@@ -114,6 +116,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
         slowest="max(struct(effect.slowest_us, effect.before_us))",
         is_service="any(is_service)",
         is_apache_kafka="any(is_apache_kafka)",
+        is_kraft="any(is_kraft)",
         with_outages="count(longest)",
         resolution_us="max(resolution_us)",
         only_total="count(total_s)",
@@ -158,6 +161,7 @@ def _coverage(row: Row) -> OutageCoverage:
         runs=row["n"],
         is_service=row["is_service"],
         is_apache_kafka=row["is_apache_kafka"],
+        is_kraft=row["is_kraft"],
         measured=row["with_outages"],
         resolution_us=row["resolution_us"],
         only_total=row["only_total"],

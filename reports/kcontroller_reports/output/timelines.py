@@ -68,7 +68,7 @@ class Leader(Span):
 
 @dataclass(frozen=True, slots=True)
 class Session(Span):
-    view: str  # zookeeper, client
+    view: str  # zookeeper, kraft, client
     node: int | None
     session: str
     state: str

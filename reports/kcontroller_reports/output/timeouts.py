@@ -10,9 +10,8 @@ from pytest_kcontroller.model.wording import abridge
 
 DEFAULT_REQUEST_TIMEOUT_S = 30
 DEFAULT_SESSION_TIMEOUT_S = 18
-"""Kafka's defaults of `request.timeout.ms` and `zookeeper.session.timeout.ms`."""
-_DEFAULTS = f"{DEFAULT_REQUEST_TIMEOUT_S} s and {DEFAULT_SESSION_TIMEOUT_S} s"
-_WARNING = f"With Kafka's defaults of {_DEFAULTS}, clients can wait longer."
+KRAFT_SESSION_TIMEOUT_S = 9
+"""Kafka's defaults of `request.timeout.ms`, `zookeeper.session.timeout.ms` and `broker.session.timeout.ms`."""
 _REAL_CLIENTS = "With the same timeouts, Kafka's own clients can wait longer, even until a fault ends."
 """benchmarks/outages.py measures Java and librdkafka."""
 _NOT_KNOWN = "not known"
@@ -25,7 +24,9 @@ Timeouts = Sequence[float | None]
 def timeout_lines(coverage: Sequence[OutageCoverage], names: Mapping[str, str]) -> Iterator[str]:
     """Yields a line for each pair of timeouts. `names` has the text for each setup, which may be empty."""
     measured = [entry for entry in coverage if entry.measured]
-    groups = list(grouped(measured, lambda entry: (entry.request_timeouts_s, entry.session_timeouts_s)).values())
+    groups = list(
+        grouped(measured, lambda entry: (entry.request_timeouts_s, entry.session_timeouts_s, entry.is_kraft)).values()
+    )
     if len(groups) > _SHOWN_LINES:
         groups[_SHOWN_LINES - 1 :] = [[entry for group in groups[_SHOWN_LINES - 1 :] for entry in group]]
     for group in groups:
@@ -34,9 +35,9 @@ def timeout_lines(coverage: Sequence[OutageCoverage], names: Mapping[str, str]) 
         subjects = [names[entry.setup] for entry in group if names[entry.setup]]
         scope = f" of {abridge(subjects, limit=_SHOWN_NAMES)}" if subjects else ""
         line = f"Outages{scope} were measured with: request timeout {_format(request)}, session timeout {_format(session)}."
-        is_short = _is_below(request, DEFAULT_REQUEST_TIMEOUT_S) or _is_below(session, DEFAULT_SESSION_TIMEOUT_S)
-        if is_short:
-            line += f" {_WARNING}"
+        usual_s = KRAFT_SESSION_TIMEOUT_S if all(entry.is_kraft for entry in group) else DEFAULT_SESSION_TIMEOUT_S
+        if _is_below(request, DEFAULT_REQUEST_TIMEOUT_S) or _is_below(session, usual_s):
+            line += f" With Kafka's defaults of {DEFAULT_REQUEST_TIMEOUT_S} s and {usual_s} s, clients can wait longer."
         elif any(request):
             line += f" {_REAL_CLIENTS}"
         yield line
