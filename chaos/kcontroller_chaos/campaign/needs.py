@@ -15,6 +15,7 @@ from pytest_kcontroller.cluster.capabilities import (
     CLIENTS,
     CRASH_POINTS,
     GROUPS,
+    SECURITY,
     SIMULATOR_FAULTS,
     ZNODES,
     ZOOKEEPER_LAG,
@@ -34,6 +35,8 @@ def needs_of(campaign: Campaign) -> Needs:
         yield CRASH_POINTS, "a crash point"
     if campaign.cluster.zookeeper > 1:
         yield ZOOKEEPERS, f"`zookeeper = {campaign.cluster.zookeeper}`"
+    if campaign.cluster.is_secure:
+        yield SECURITY, "`security`"
     yield from _of_faults(campaign)
     yield from _of_workloads(campaign)
     yield from _of_targets(campaign)

@@ -7,6 +7,7 @@ import signal
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.backends.process import ProcessRun
@@ -171,6 +172,7 @@ async def _emit_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> Non
         "up",
         bootstrap_servers=_bootstrap_servers(cluster, tree),
         **({"zookeeper": cluster.zookeeper.connect_string} if cluster.has(ZNODES) else {}),
+        **_security_fields(cluster, tree),
         session_timeout_ms=_negotiated_timeout_ms(cluster),
         logs=str(cluster.directory / "logs"),
         topics=[{"name": t.name, "partitions": t.partitions, "replication_factor": t.replicas} for t in topics],
@@ -178,6 +180,17 @@ async def _emit_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> Non
         controller=tree.controller,
         epoch=tree.epoch,
     )
+
+
+def _security_fields(cluster: RealCluster, tree: Tree) -> dict[str, Any]:
+    if not cluster.settings.is_secure:
+        return {}
+    servers = ",".join(_bootstrap_servers(cluster, tree))
+    directory = cluster.security.write_client_files(servers)
+    return {
+        "client_config": cluster.security.client_config(servers, "confluent-kafka"),
+        "client_files": sorted(map(str, directory.glob("*.properties"))),
+    }
 
 
 def _negotiated_timeout_ms(cluster: RealCluster) -> int:
@@ -201,6 +214,9 @@ def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str
         ("session timeout", f"{_negotiated_timeout_ms(cluster)} ms"),
         ("logs", str(cluster.directory / "logs")),
     ]
+    if security := _security_fields(cluster, tree):
+        fields += [(name, value) for name, value in security["client_config"].items() if name != "bootstrap.servers"]
+        fields += [("client settings", file) for file in security["client_files"]]
     if topics:
         fields.append(("topics", ", ".join(f"{t.name} ({t.partitions} x {t.replicas})" for t in topics)))
     rows = [

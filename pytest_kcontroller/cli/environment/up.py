@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
-from pytest_kcontroller.cluster.support import check_kraft_settings
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, MIN_SESSION_MS
+from pytest_kcontroller.model.security import PLAINTEXT, PROTOCOLS
 from pytest_kcontroller.model.text import clean_pasted
 from pytest_kcontroller.model.topology import MAX_NODES, Topology, TopologyError, topology_of
 
@@ -48,7 +48,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         type=int,
         default=3000,
         metavar="MS",
-        help="ZooKeeper session timeout that the nodes request (default: %(default)s)",
+        help="the nodes' session timeout (default: %(default)s)",
     )
     parser.add_argument(
         "--topic",
@@ -60,6 +60,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_backend(parser, f"how to run the cluster (default: {backends.DEFAULT})", backends.REAL)
     parser.add_argument(
         "--config", action="append", default=[], metavar="NAME=VALUE", help="a Kafka setting; may be repeated"
+    )
+    parser.add_argument(
+        "--security",
+        choices=PROTOCOLS,
+        default=PLAINTEXT,
+        metavar="PROTOCOL",
+        help="for the clients of --backend kafka: SSL, SASL_PLAINTEXT or SASL_SSL (default: %(default)s)",
     )
     arguments.add_plugin_choices(parser)
     server_options.add_arguments(parser)
@@ -87,7 +94,10 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.output.json_output import stdout
     from pytest_kcontroller.cli.output.streams import discard_output
     from pytest_kcontroller.cluster.base import ClusterSettings
+    from pytest_kcontroller.cluster.capabilities import SECURITY
     from pytest_kcontroller.cluster.controllers import check_controllers
+    from pytest_kcontroller.cluster.security import check_security, check_security_config
+    from pytest_kcontroller.cluster.support import check_kraft_settings
 
     topology = _topology(args.nodes, args.racks)
     limits = {"log_dirs": (1, MAX_LOG_DIRS), "session_timeout_ms": (MIN_SESSION_MS, MAX_SESSION_MS)}
@@ -112,11 +122,16 @@ def run(args: argparse.Namespace) -> int:
         config=config,
         kafka_release=args.kafka_release,
         controllers=args.controllers or 0,
+        security=args.security,
         **choices,
     )
     check_controllers(settings, on_kafka=backend.releases, where="--controllers")
     if backend.runs_kraft(args.kafka_release):
         check_kraft_settings(settings)
+    if settings.is_secure:
+        backend.check_has({SECURITY: "--security"}, release=args.kafka_release)
+    check_security(settings, where="--security")
+    check_security_config(settings, where="--config")
     backend.check_platform(zookeeper_image=image is not None)
     backend.load().check(image, args.kafka_release)
     emit = event_printer(as_json=args.json)

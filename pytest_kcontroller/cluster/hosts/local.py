@@ -168,6 +168,7 @@ class LocalHost(Host):
             by_name=config.by_name,
             relayed=config.relayed,
             data_links=config.data_links,
+            secure=settings.is_secure,
         )
         self._infra = Infra(settings.zookeeper_image, environment, zookeeper, relays, links, work)
         check_zookeeper_version(await zookeeper.version())

@@ -15,14 +15,15 @@ import asyncio
 import contextlib
 import signal
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any, cast
 
-from pytest_kcontroller.cluster import support
+from pytest_kcontroller.cluster import contract, support
 from pytest_kcontroller.cluster.base import NodeTraits
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS
 from pytest_kcontroller.cluster.contract import CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.cluster.hosts.base import Machine
 from pytest_kcontroller.cluster.hosts.docker.machine import HostNetworkMachine
+from pytest_kcontroller.cluster.network.links import SECURE_PLANE
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.kafka_internal_topics import create_on_demand
 from pytest_kcontroller.cluster.nodes.kafka_processes import CommandNode, ImageNode, JarsNode, KafkaNode
@@ -38,20 +39,28 @@ from pytest_kcontroller.infra.kafka.broker import (
     property_text,
 )
 from pytest_kcontroller.infra.kafka.config import find_ignored
+from pytest_kcontroller.infra.kafka.credentials import SCRAM_MECHANISMS, USER
 from pytest_kcontroller.infra.kafka.image import KafkaImage, inspect_image
 from pytest_kcontroller.infra.kafka.inspection import broker_jar, check_available, check_log_dirs, java_for
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
+from pytest_kcontroller.infra.kafka.security import Security, with_own_super_user
 from pytest_kcontroller.infra.kafka.sources import selected_source
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.security import LISTENER as SECURE
+from pytest_kcontroller.model.security import has_sasl
 from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, run_in_thread
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.runtime.real import SocketTransport
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
-from pytest_kcontroller.zookeeper.session import GetData, Node, NoNodeError
+from pytest_kcontroller.zookeeper.config_znodes import CONFIG, config_path, encode_config
+from pytest_kcontroller.zookeeper.session import Create, GetData, Node, NoNodeError, ZkSession
 from pytest_kcontroller.zookeeper.znodes import broker_path, decode_broker
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.cluster.real.cluster import RealCluster
 
 STOP_S = 30.0
 """The timeout for stopping a broker: long enough to retry controlled shutdown and close its logs."""
@@ -95,7 +104,9 @@ class KafkaNodes(NodeKind[SupervisedNode]):
         separate = DATA_LINKS in self.capabilities
         self._planes = {INTER_BROKER: DATA_PLANE, CONTROL: CONTROL_PLANE} if separate else {INTER_BROKER: CONTROL_PLANE}
         """The plane of each listener that other brokers connect to."""
-        self._overrides = {key: property_text(value) for key, value in self._settings.config.items()}
+        self._overrides = with_own_super_user(
+            {key: property_text(value) for key, value in self._settings.config.items()}
+        )
         self._verified = set[int]()
         if source.is_opaque:
             self._relays = ListenerRelays(context, self.nodes)
@@ -119,6 +130,8 @@ class KafkaNodes(NodeKind[SupervisedNode]):
 
     async def start_all(self) -> None:
         """Also raises EnvironmentFailure if this release lacks one of the settings, since Kafka would ignore it."""
+        if has_sasl(self._settings.security):
+            await self._create_scram_user()
         await super().start_all()
         log = next(iter(self.nodes.values())).log.read_text(errors="replace")
         if (ignored := find_ignored(self._settings.config, log, str(self._source))) is not None:
@@ -126,6 +139,21 @@ class KafkaNodes(NodeKind[SupervisedNode]):
         if self._relays is not None and not await self._has_separate_planes(self._relays):
             self.capabilities = tuple(capability for capability in self.capabilities if capability is not DATA_LINKS)
         self._follow_internal_topics()
+
+    @property
+    def _security(self) -> Security:
+        return cast("RealCluster", self._cluster).security
+
+    async def _create_scram_user(self) -> None:
+        """A broker reads the users when it starts."""
+        credentials = {name: self._security.credentials.salted(name) for name in SCRAM_MECHANISMS}
+
+        async def create(session: ZkSession) -> None:
+            for parent in (CONFIG, f"{CONFIG}/users"):
+                await session.submit(Create(parent))
+            await session.submit(Create(config_path("users", USER), encode_config(credentials)))
+
+        await self._cluster.write("the SCRAM user was created", create)
 
     def _follow_internal_topics(self) -> None:
         following = create_on_demand(self._cluster, self._overrides, lambda: [node.log for node in self.nodes.values()])
@@ -192,7 +220,7 @@ class KafkaNodes(NodeKind[SupervisedNode]):
         return {
             name: named_address(links, node, plane) if self._relays is None else links.advertised(node, plane)
             for name, plane in self._planes.items()
-        } | {CLIENT: links.client_address(node)}
+        } | {CLIENT: links.address(contract.CLIENT, str(node), CLIENT_PLANE)}
 
     def _config(self, node: int) -> dict[str, str]:
         listeners = self._listeners(node)
@@ -203,6 +231,12 @@ class KafkaNodes(NodeKind[SupervisedNode]):
             "listener.security.protocol.map": ",".join(f"{name}:PLAINTEXT" for name in listeners),
             "inter.broker.listener.name": INTER_BROKER,
         }
+        if self._settings.is_secure:
+            advertised = self._host.links.client_address(node)
+            defaults["listeners"] += f",{SECURE}://{self._host.links.listen(node, SECURE_PLANE)}"
+            defaults["advertised.listeners"] += f",{SECURE}://{advertised}"
+            defaults["listener.security.protocol.map"] += f",{SECURE}:{self._settings.security}"
+            defaults |= self._security.broker_config(advertised.host)
         if CONTROL in listeners:
             defaults["control.plane.listener.name"] = CONTROL
         if (rack := self._settings.rack_of(node)) is not None:

@@ -34,6 +34,7 @@ BUILTIN_ONLY_KEYS = (
     "kafka_compat",
     "mutant",
     "config",
+    "security",
 )
 """Cluster settings that do not apply to a user's program."""
 PEERS_HINT = "use {peers} in its command or env, or publish {advertise}"

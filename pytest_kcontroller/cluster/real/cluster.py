@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
@@ -24,9 +24,12 @@ from pytest_kcontroller.cluster.nodes.supervised import KILL_S, SupervisedNode
 from pytest_kcontroller.cluster.real.client_ports import ClientPorts
 from pytest_kcontroller.cluster.real.zookeeper_links import EnsembleLinks
 from pytest_kcontroller.cluster.real.zookeepers import ZooKeeperServers
+from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.cluster.usage_errors import session_to_close
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import stop_all
+from pytest_kcontroller.infra.kafka.broker import property_text
+from pytest_kcontroller.infra.kafka.security import AUTHORIZER, Security
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
@@ -337,8 +340,33 @@ class RealCluster(BaseCluster):
     def session_timeout_ms(self) -> int:
         return self._kind.session_timeout_ms
 
+    @cached_property
+    def security(self) -> Security:
+        config = {name: property_text(value) for name, value in self.settings.config.items()}
+        return Security(self.settings.security, config, self.host.work / "security")
+
+    @cached_property
+    def _registrants(self) -> set[int]:
+        """The sessions that have registered a broker. An authorizer has another one on the same link."""
+        return set()
+
+    async def broker_owner(self, node: int) -> int:
+        owner = await super().broker_owner(node)
+        if AUTHORIZER in self.settings.config:
+            self._registrants.add(owner)
+        return owner
+
+    async def tree(self) -> Tree:
+        tree = await super().tree()
+        for node in tree.brokers if AUTHORIZER in self.settings.config else ():
+            await self.broker_owner(node)
+        return tree
+
     def session(self, node: int) -> NodeSession | None:
-        return self.host.relays.link(node).current if self.process(node).alive else None
+        if not self.process(node).alive:
+            return None
+        link = self.host.relays.link(node)
+        return next((session for session in link.open if session.session_id in self._registrants), link.current)
 
     def sessions(self, node: int) -> tuple[NodeSession, ...]:
         return self.host.relays.link(self.process(node).node).all

@@ -136,7 +136,7 @@ faults = [
 def test_a_loss_has_its_cause(tmp_path: Path, faults, cause):
     (tmp_path / "lossy.toml").write_text(LOSSY + faults)
     campaign = load_campaign(tmp_path / "lossy.toml")
-    result = asyncio.run(run_once(campaign, Options(seed=1, out=tmp_path, backend="kafka")))
+    result = asyncio.run(run_once(campaign, 1, Options(out=tmp_path, backend="kafka")))
     (violated,) = [entry for entry in result.details["invariants"] if entry["verdict"] == "violated"]
     assert violated["name"] == "max_records_lost"
     assert cause in str(result.details["records"])
