@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
 from dataclasses import dataclass
 from typing import ClassVar
 
 from pytest_kcontroller.infra.kafka.broker import BrokerSettings
 from pytest_kcontroller.infra.kafka.metadata_log import CONTROLLER_ID
+from pytest_kcontroller.wire.topic_ids import topic_id_text
 
 CLUSTER_ID = "a2NvbnRyb2xsZXItdGVzdA"
 _OF_ZOOKEEPER = ("zookeeper.", "broker.id", "controlled.shutdown.retry.")
@@ -26,10 +28,15 @@ class KraftSettings(BrokerSettings):
         return {"node.id": str(self.id), **kept}
 
     def write(self) -> None:
-        """Also formats a broker's new or wiped disk, which saves the JVM of kafka-storage."""
+        """Also formats a broker's new or wiped disk, which saves the JVM of kafka-storage.
+
+        A wiped directory keeps its id. With a new one, a partition whose last replica it had would stay offline.
+        """
         BrokerSettings.write(self)
         for directory in self.log_directories if self.id != CONTROLLER_ID else ():
             file = directory / "meta.properties"
             if not (file.exists() or directory.is_file()):  # a file stands for a failed directory
                 directory.mkdir(parents=True, exist_ok=True)
-                file.write_text(f"version=1\ncluster.id={CLUSTER_ID}\nnode.id={self.id}\n", encoding="ascii")
+                directory_id = topic_id_text(hashlib.sha256(f"{self.id}/{directory.name}".encode()).digest()[:16])
+                values = {"version": 1, "cluster.id": CLUSTER_ID, "node.id": self.id, "directory.id": directory_id}
+                file.write_text("".join(f"{name}={value}\n" for name, value in values.items()), encoding="ascii")

@@ -203,7 +203,8 @@ from confluent_kafka import Producer
 
 lines = pathlib.Path(sys.argv[1], "librdkafka.properties").read_text().splitlines()
 settings = dict(line.split("=", 1) for line in lines)
-secrets = settings["sasl.password"] + "\\n" + pathlib.Path(settings["ssl.key.location"]).read_text().split("-----")[2].strip()
+key = pathlib.Path(settings["ssl.key.location"]).read_text().split("-----")[2]
+secrets = settings["sasl.password"] + key.rstrip()
 pathlib.Path("secrets.txt").write_text(secrets)
 print(secrets, file=sys.stderr)
 
@@ -220,6 +221,7 @@ for number in itertools.count():
 """
 
 
+@pytest.mark.fixed_times
 def test_a_secure_campaign_replays_and_stores_no_secret(tmp_path):
     (tmp_path / "secure.toml").write_text(CAMPAIGN)
     (tmp_path / "app.py").write_text(TALKATIVE_APPLICATION)

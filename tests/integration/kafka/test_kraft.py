@@ -114,7 +114,7 @@ def test_the_history_has_kafkas_own_leaders(kcluster, chaos, kafka_release, rele
 
 
 LOSSY = """
-campaign = { name = "lossy", duration_s = 30 }
+campaign = { name = "lossy", duration_s = 20 }
 cluster = { nodes = 2, session_timeout_ms = 6000, kafka_release = "4.4.0" }
 workload = [{ kind = "produce", rate = 10 }]
 """
@@ -132,11 +132,14 @@ faults = [
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize(("faults", "cause"), [(WIPED, "last-replica-lost-data"), (UNCLEAN, "unclean-election")])
+@pytest.mark.fixed_times
+@pytest.mark.parametrize(
+    ("faults", "cause"), [(WIPED, "last-replica-lost-data"), (UNCLEAN, "unclean-election")], ids=["wipe", "unclean"]
+)
 def test_a_loss_has_its_cause(tmp_path: Path, faults, cause):
     (tmp_path / "lossy.toml").write_text(LOSSY + faults)
     campaign = load_campaign(tmp_path / "lossy.toml")
     result = asyncio.run(run_once(campaign, 1, Options(out=tmp_path, backend="kafka")))
     (violated,) = [entry for entry in result.details["invariants"] if entry["verdict"] == "violated"]
     assert violated["name"] == "max_records_lost"
-    assert cause in str(result.details["records"])
+    assert list(result.details["records"]["lost_by_cause"]) == [cause]
