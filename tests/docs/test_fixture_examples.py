@@ -156,7 +156,6 @@ def fixed_billing() -> str:
     return service.replace(before, after)
 
 
-@pytest.mark.exhaustive
 @pytest.mark.jvm
 def test_the_sasl_example_passes(docs_project):
     examples = [

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import ModuleType, NoneType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from kcontroller_chaos.history import transactions
+from kcontroller_chaos.history import kraft, transactions
 from pytest_kcontroller.model.history import (
     broker,
     controller,
@@ -33,6 +33,7 @@ GROUPS: Mapping[str, ModuleType] = {
     "Timed invariants": timing,
     "Faults": faults,
     "ZooKeeper's log": transactions,
+    "The log of a KRaft controller": kraft,
 }
 _SCALAR_NAMES = {int: "integer", float: "number", str: "string", bool: "boolean", Any: "any"}
 

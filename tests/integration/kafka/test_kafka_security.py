@@ -221,7 +221,7 @@ for number in itertools.count():
 """
 
 
-@pytest.mark.fixed_times
+@pytest.mark.fixed_times("the application must write before the cut")
 def test_a_secure_campaign_replays_and_stores_no_secret(tmp_path):
     (tmp_path / "secure.toml").write_text(CAMPAIGN)
     (tmp_path / "app.py").write_text(TALKATIVE_APPLICATION)

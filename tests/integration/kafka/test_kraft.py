@@ -132,7 +132,7 @@ faults = [
 
 
 @pytest.mark.exhaustive
-@pytest.mark.fixed_times
+@pytest.mark.fixed_times("the records that are lost must be written first")
 @pytest.mark.parametrize(
     ("faults", "cause"), [(WIPED, "last-replica-lost-data"), (UNCLEAN, "unclean-election")], ids=["wipe", "unclean"]
 )
