@@ -281,6 +281,22 @@ class HostStalledLine(Line):
     until_us: ReadOnly[int]
     timeout_ms: ReadOnly[int]
 
+class KraftBatchLine(Line):
+    kind: ReadOnly[Literal["kraft.batch"]]
+    time_ms: ReadOnly[int]
+    records: ReadOnly[list[dict[str, Any]]]
+
+class KraftTreeLine(Line):
+    kind: ReadOnly[Literal["kraft.tree"]]
+    controller: ReadOnly[int | None]
+    controller_owner: ReadOnly[str | None]
+    epoch: ReadOnly[int]
+    brokers: ReadOnly[list[int]]
+    partitions: ReadOnly[list[Mapping[str, Any]]]
+    deleting: ReadOnly[list[str]]
+    electing: ReadOnly[list[str]]
+    requested: ReadOnly[Mapping[str, list[int]]]
+
 class LeaderAnsweredLine(Line):
     kind: ReadOnly[Literal["leader.answered"]]
     leader: ReadOnly[int]
@@ -484,6 +500,10 @@ class RunFailedLine(Line):
     workload: ReadOnly[str]
     limit: ReadOnly[str]
 
+class RunKraftLine(Line):
+    kind: ReadOnly[Literal["run.kraft"]]
+    controller: ReadOnly[int]
+
 class RunRecoveryLine(Line):
     kind: ReadOnly[Literal["run.recovery"]]
     unfinished: ReadOnly[Mapping[str, str]]
@@ -670,6 +690,7 @@ class ZkTxnLine(Line):
     type: ReadOnly[str]
     error: ReadOnly[int | None]
     ops: ReadOnly[list[dict[str, Any]]]
+    restated: ReadOnly[bool | None]
 
 class BrokerBecomeFollowerRow(Line):
     kind: ReadOnly[Literal["broker.become-follower"]]
@@ -837,6 +858,10 @@ class _Lines(Protocol):
     @overload
     def __call__(self, kind: type[history.HostStalled], /) -> tuple[HostStalledLine, ...]: ...
     @overload
+    def __call__(self, kind: type[history.KraftBatch], /) -> tuple[KraftBatchLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.KraftTree], /) -> tuple[KraftTreeLine, ...]: ...
+    @overload
     def __call__(self, kind: type[history.LeaderAnswered], /) -> tuple[LeaderAnsweredLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.LeaderElected], /) -> tuple[LeaderElectedLine, ...]: ...
@@ -898,6 +923,8 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.RunEnded], /) -> tuple[RunEndedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.RunFailed], /) -> tuple[RunFailedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.RunKraft], /) -> tuple[RunKraftLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.RunRecovery], /) -> tuple[RunRecoveryLine, ...]: ...
     @overload

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing
 
@@ -33,6 +34,13 @@ SEND_S = 120
 QUIET = {"log_level": 0}
 MUTUAL_TLS = {"ssl.client.auth": "required"}
 SCRAM_FIRST = {"sasl.enabled.mechanisms": "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN"}
+
+
+@pytest.fixture(autouse=True)
+def collect_leaked_sockets():
+    """Otherwise a later test would get their warnings."""
+    yield
+    gc.collect()
 
 
 def cluster(security, release, config, nodes=2):
