@@ -9,7 +9,7 @@ from typing import Any
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import AssignmentStrategy, LeaderSelector
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 
 def builtin_selector(name: str, /, **options: Any) -> LeaderSelector:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 _SEQUENCE_ORDERS = (tuple.__lt__, list.__lt__)
 

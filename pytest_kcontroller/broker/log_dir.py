@@ -24,8 +24,8 @@ from pytest_kcontroller.broker.log.segment import DISK_FULL, Segment, storage_er
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerLogDirFailed, BrokerLogDirOffline, Record
-from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.ports import Clock, Disk
+from pytest_kcontroller.utils.text import int_or_none
 from pytest_kcontroller.wire.errors import ErrorCode
 
 CHECKPOINT = "replication-offset-checkpoint"

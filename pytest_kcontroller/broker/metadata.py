@@ -16,7 +16,7 @@ from pytest_kcontroller.model.cluster import (
     Endpoint,
     TopicPartition,
 )
-from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
+from pytest_kcontroller.utils.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.messages import (
     MetadataResponseTopic,
     UpdateMetadataBroker,

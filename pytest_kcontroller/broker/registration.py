@@ -13,9 +13,9 @@ from collections.abc import Sequence
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import Broker
-from pytest_kcontroller.model.java_properties import parse_properties
 from pytest_kcontroller.runtime.ports import Clock, Files, Rng
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.java_properties import parse_properties
 from pytest_kcontroller.zookeeper.session import (
     ConnectionLossError,
     Create,

@@ -17,8 +17,8 @@ from pytest_kcontroller.model.cluster import (
     TopicPartition,
     is_stale_epoch,
 )
-from pytest_kcontroller.model.values import value
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.values import value
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import AlteredPartition, LeaderAndIsrPartitionState, StopReplicaPartitionState
 

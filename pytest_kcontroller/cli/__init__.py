@@ -23,9 +23,9 @@ from pytest_kcontroller.cli.output.json_output import only_json, tolerant_stdout
 from pytest_kcontroller.cli.output.streams import prepare_streams, tolerant, without_ci_commands
 from pytest_kcontroller.cli.parser import Parser
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.variables import variable_notes
 from pytest_kcontroller.runtime.platforms import SIM_OPTION, TERMINATION_SIGNALS, require_posix
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
+from pytest_kcontroller.utils.variables import variable_notes
 
 __all__ = ["exit_status_of", "main"]
 
@@ -121,7 +121,7 @@ def _note_other_copies(modules: Sequence[str]) -> None:
 
 
 def _command_hint(word: str, commands: Iterable[str]) -> str:
-    from pytest_kcontroller.model.suggestions import nearest
+    from pytest_kcontroller.utils.suggestions import nearest
 
     if word not in COMMANDS_OF_VERB:
         return nearest(word, commands)

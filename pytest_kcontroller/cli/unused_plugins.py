@@ -7,7 +7,7 @@ from itertools import filterfalse
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli.output.failures import print_note
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.file import Campaign

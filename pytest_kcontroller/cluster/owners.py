@@ -9,8 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import abridge
 from pytest_kcontroller.zookeeper.session import GetChildren, GetData, NoNodeError, UnexpectedZkError, ZkSession
 
 SEQUENCE = re.compile(r"\d{10}$")

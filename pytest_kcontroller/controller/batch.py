@@ -30,9 +30,9 @@ from pytest_kcontroller.model.cluster import (
     LeaderAndIsr,
     TopicPartition,
 )
-from pytest_kcontroller.model.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS, Yielder
-from pytest_kcontroller.model.values import fast_constructor
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS, Yielder
+from pytest_kcontroller.utils.values import fast_constructor
 from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.messages import (
     LeaderAndIsrLiveLeader,

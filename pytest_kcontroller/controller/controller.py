@@ -39,13 +39,13 @@ from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import ControllerElected, ControllerEventFailed
 from pytest_kcontroller.model.internal_errors import record_if_bug
 from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
-from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.ports import Runtime
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.text import safe_repr
+from pytest_kcontroller.utils.turns import Yielder
 from pytest_kcontroller.wire.messages import ApiKey
 from pytest_kcontroller.zookeeper.session import SessionEvent, WatchEvent
 from pytest_kcontroller.zookeeper.store import Store

@@ -15,8 +15,8 @@ from pytest_kcontroller.controller.notifications import delete_notifications
 from pytest_kcontroller.controller.reassignment import resume_at_failover
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.history import ControllerFailover
-from pytest_kcontroller.model.turns import Chunks, Yielder
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.turns import Chunks, Yielder
 from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION, LOG_DIR_EVENT_NOTIFICATION
 
 

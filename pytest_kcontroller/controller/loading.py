@@ -11,8 +11,8 @@ from pytest_kcontroller.controller.fences import fence_of_topics
 from pytest_kcontroller.controller.placement import move_off_controllers
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Broker, TopicState
-from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
+from pytest_kcontroller.utils.turns import Yielder
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.znodes import (
     BROKER_IDS,

@@ -62,9 +62,9 @@ from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ReassignmentFailed, ReplicasReassigned
 from pytest_kcontroller.model.history.codes import Activity
 from pytest_kcontroller.model.internal_errors import record_if_bug
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.store import Stale, Written

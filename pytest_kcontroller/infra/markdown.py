@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|~&$#@])")
 _LINK = re.compile(r"(?i)(:)(?=//)|(?<=www)(\.)")

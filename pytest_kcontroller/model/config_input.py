@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Any, NoReturn
 
-from pytest_kcontroller.model.declared import declared_attribute
 from pytest_kcontroller.model.plugin_defaults import plugin_defaults
 from pytest_kcontroller.model.topic_config import format_config
+from pytest_kcontroller.utils.declared import declared_attribute
 
 Config = Mapping[str, str]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from traceback import walk_tb
 
 from pytest_kcontroller.model.history import NodeInternalError, Record
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 __all__ = ["BUGS", "record_if_bug"]
 

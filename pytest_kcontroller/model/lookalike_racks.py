@@ -5,7 +5,7 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Iterable
 
-from pytest_kcontroller.model.text import clean_pasted
+from pytest_kcontroller.utils.text import clean_pasted
 
 HINT = "type the name again, in the same way for every broker of this rack"
 

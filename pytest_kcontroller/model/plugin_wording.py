@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.model import situations
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.wording import inflect
 
 NEVER_DIFFERED = "NEVER DIFFERED"
 _MAX_OPTIONS_LENGTH = 200

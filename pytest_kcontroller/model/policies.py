@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.declared import declared_attribute
-from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.declared import declared_attribute
+from pytest_kcontroller.utils.suggestions import nearest
+from pytest_kcontroller.utils.text import safe_repr
 
 WAIVE = "kcontroller_waive"
 """The attribute in which a plugin lists the policy rules that it breaks on purpose."""

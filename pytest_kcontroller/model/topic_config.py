@@ -29,7 +29,7 @@ from pytest_kcontroller.model.kafka_config import (
     KafkaSetting,
     unquoted_name,
 )
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 __all__ = [
     "BROKER_KEYS",

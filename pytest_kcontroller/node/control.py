@@ -26,9 +26,9 @@ from typing import Any, Protocol
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.holds import Holds, UnknownHoldPointError
 from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.utils.values import value
 
 CATCH_UP = "catch-up"
 MAX_LINE_BYTES = 64 * 1024 * 1024

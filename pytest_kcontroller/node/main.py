@@ -43,7 +43,6 @@ from pytest_kcontroller.model.kafka_config import (
     REPLICA_CHECKPOINT_INTERVAL_MS,
     ZOOKEEPER_CONNECTION_TIMEOUT_MS,
 )
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.node.cluster_configs import ClusterConfigs
 from pytest_kcontroller.node.control import NodeReport
 from pytest_kcontroller.node.relay import Relay, with_propagation
@@ -54,6 +53,7 @@ from pytest_kcontroller.plugin.manager import Plugins
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Runtime, ServerSocket, Stream
 from pytest_kcontroller.runtime.timeouts import Timeout, within
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.server import Service, serve
 from pytest_kcontroller.zookeeper.session import (
     Exists,

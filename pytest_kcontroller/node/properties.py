@@ -7,10 +7,10 @@ from typing import Any
 
 from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.java_properties import parse_properties
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
-from pytest_kcontroller.model.text import int_or_none
-from pytest_kcontroller.model.text_files import read_bytes
+from pytest_kcontroller.utils.java_properties import parse_properties
+from pytest_kcontroller.utils.text import int_or_none
+from pytest_kcontroller.utils.text_files import read_bytes
 
 
 def read_properties(path: Path) -> tuple[dict[str, Any], list[str]]:

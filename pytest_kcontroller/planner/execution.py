@@ -7,10 +7,10 @@ from collections.abc import Collection, Iterator
 
 from kcontroller_chaos.campaign.layout import Layout
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner.figures import changes_of
 from pytest_kcontroller.planner.live_brokers import LiveBrokers, find_in_sync, name_brokers
 from pytest_kcontroller.plugin.rebalancing import Topics
+from pytest_kcontroller.utils.wording import pluralize
 
 
 class Execution:

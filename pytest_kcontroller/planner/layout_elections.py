@@ -18,10 +18,10 @@ from pytest_kcontroller.model.config_input import config_input, needs_config
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, SelectorBadAnswer
 from pytest_kcontroller.model.selection import LogEndsNeed, declared_reasons, defines_preferred_leader
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.turns import CHUNK_SIZE
 from pytest_kcontroller.planner.proposal import PlanInput
 from pytest_kcontroller.runtime.own_rule import has_own_rule
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.turns import CHUNK_SIZE
 
 FLAG = "--selector"
 _ADDRESS = Address("127.0.0.1", 9092)

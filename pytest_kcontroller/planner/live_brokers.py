@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from kcontroller_chaos.campaign.layout import Layout
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.wording import inflect
 
 
 @dataclass(frozen=True, slots=True)

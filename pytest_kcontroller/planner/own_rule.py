@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.runtime.own_rule import METHOD, Ruling
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import pluralize
 
 _MAX_LISTED = 5
 _FRAME = re.compile(r'^  File "(.+)", line (\d+), in .+\n    (.+)', re.MULTILINE)

@@ -8,9 +8,9 @@ from kcontroller_plugins.assignments.striped import StripedStrategy
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers
 from pytest_kcontroller.model.policies import RACKS, STRATEGY_POLICIES, WAIVE, declared_waivers, waiver_hint
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner.figures import Change
 from pytest_kcontroller.plugin.rebalancing import StrategyFailedError, Topics
+from pytest_kcontroller.utils.wording import pluralize
 
 
 class RackSpread:

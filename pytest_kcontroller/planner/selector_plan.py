@@ -10,8 +10,6 @@ from functools import partial
 from kcontroller_chaos.analysis.breaches import rule_label
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginRuleFailed
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner import finished_layout
 from pytest_kcontroller.planner.layout_elections import PREFERRED_ELECTION, Failure, LayoutElections
 from pytest_kcontroller.planner.order_comparison import compare_elections
@@ -20,6 +18,8 @@ from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_note
 from pytest_kcontroller.planner.replica_order import order_replicas
 from pytest_kcontroller.runtime.garbage import rare_collections
 from pytest_kcontroller.runtime.own_rule import OWN_RULE
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import pluralize
 
 
 def propose(given: PlanInput) -> Proposal:

@@ -11,7 +11,6 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.exclusions import Exclusions, allowed_brokers
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner import finished_layout, leaderless
 from pytest_kcontroller.planner.figures import fewest_moves, moves
 from pytest_kcontroller.planner.proposal import PlanInput, Proposal, config_notes
@@ -20,6 +19,7 @@ from pytest_kcontroller.planner.strategy_rule import StrategyRule
 from pytest_kcontroller.plugin.rebalancing import Sizes, rebalance
 from pytest_kcontroller.runtime.own_rule import has_own_rule
 from pytest_kcontroller.runtime.rng import NamedRng
+from pytest_kcontroller.utils.wording import pluralize
 
 KEEP_FLAG = "--keep-replicas"
 MAX_EXCESS = 2

@@ -12,11 +12,11 @@ from pytest_kcontroller.model.config_input import needs_config
 from pytest_kcontroller.model.history import HistoryEvent, Record, StrategyBadAnswer, StrategyCalled
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.situations import PLACED_BY_DEFAULT, REJECTED
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.placement_judge import PlacementJudge
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 from pytest_kcontroller.runtime.tracebacks import format_traceback
+from pytest_kcontroller.utils.text import safe_repr
 
 DEFAULT_STRATEGY = "striped"
 """The default unless every broker has a rack, and the fallback when the chosen strategy fails."""

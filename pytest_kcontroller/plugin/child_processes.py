@@ -14,10 +14,10 @@ from functools import cache
 from pathlib import Path
 
 from pytest_kcontroller import shell
-from pytest_kcontroller.model.best_effort import best_effort
 from pytest_kcontroller.plugin import copies, importing
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.utils.best_effort import best_effort
 
 
 def child_environment() -> dict[str, str]:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import traceback
 from pathlib import Path
 
-from pytest_kcontroller.model.text import printable_lines, safe_repr
 from pytest_kcontroller.plugin.importing import ROOT_VARIABLE, current_directory
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError
 from pytest_kcontroller.runtime.scale import VARIABLE
+from pytest_kcontroller.utils.text import printable_lines, safe_repr
 
 WHERE = "run the command in its directory, or put that directory on PYTHONPATH"
 

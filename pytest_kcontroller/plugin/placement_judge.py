@@ -14,10 +14,10 @@ from pytest_kcontroller.model.assignment import AssignmentError, AssignmentReque
 from pytest_kcontroller.model.exclusions import complete_exclusions, exclusions_of
 from pytest_kcontroller.model.history import HistoryEvent, PluginBreach, PluginJudged, PluginRuleFailed
 from pytest_kcontroller.model.placement_rules import Placement
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
+from pytest_kcontroller.utils.text import safe_repr
 
 MAX_SHOWN = 12
 """How many partitions of a placement a breach shows."""

@@ -15,11 +15,11 @@ from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_inp
 from pytest_kcontroller.model.exclusions import Exclusions, exclusions_of
 from pytest_kcontroller.model.results import plain_placement
 from pytest_kcontroller.model.succession import Succession
-from pytest_kcontroller.model.text import printable, safe_repr
 from pytest_kcontroller.plugin.plan_views import PlanViews
 from pytest_kcontroller.plugin.requests import copy_request, encode_request
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, ContainedError, call_with_timeout
 from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
+from pytest_kcontroller.utils.text import printable, safe_repr
 
 Topics = Mapping[str, Sequence[tuple[int, ...]]]
 """Topic -> the replicas of each partition, preferred leader first."""

@@ -6,13 +6,13 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from pytest_kcontroller.model.declared import declared_attribute
 from pytest_kcontroller.model.election import PartitionView
 from pytest_kcontroller.model.results import from_numpy
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
 from pytest_kcontroller.runtime.scale import scale_timeout
 from pytest_kcontroller.runtime.tracebacks import format_traceback
+from pytest_kcontroller.utils.declared import declared_attribute
+from pytest_kcontroller.utils.text import safe_repr
 
 METHOD = "kcontroller_check"
 OWN_RULE = "own-rule"

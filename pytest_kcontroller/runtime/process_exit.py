@@ -9,9 +9,9 @@ import time
 from typing import NoReturn
 
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.platforms import WINDOWS
 from pytest_kcontroller.runtime.scale import try_scale_timeout
+from pytest_kcontroller.utils.text import printable
 
 LINGER_S = 1.0
 """How long such threads may take to finish, before KC_TIMEOUT_SCALE."""

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from types import FrameType
 
-from pytest_kcontroller.model.text import printable, safe_repr
+from pytest_kcontroller.utils.text import printable, safe_repr
 
 MAX_FRAMES = 20
 MAX_CAUSES = 3

@@ -8,8 +8,8 @@ import textwrap
 from collections.abc import Iterable
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.declared import class_attributes, resembled_name
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.declared import class_attributes, resembled_name
+from pytest_kcontroller.utils.text import safe_repr
 
 _SWITCHES = ("balanced", "may_reject", "rack_aware", "strict_policies")
 _OF_PLUGIN = ("defines_preferred_leader", "kcontroller_check", "kcontroller_waive", "needs_config", "needs_log_ends")

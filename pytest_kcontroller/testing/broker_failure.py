@@ -18,10 +18,10 @@ from pytest_kcontroller.model.cluster import Address, Assignment, Broker, Leader
 from pytest_kcontroller.model.config_input import config_input
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import HistoryEvent, PluginRuleFailed, SelectorCalled
-from pytest_kcontroller.model.turns import CHUNK_SIZE
 from pytest_kcontroller.plugin.manager import Choice, Plugins
 from pytest_kcontroller.testing.recorded_calls import violations_in
 from pytest_kcontroller.testing.rules import TIME, Violation
+from pytest_kcontroller.utils.turns import CHUNK_SIZE
 
 REASONS = (ElectionReason.OFFLINE, ElectionReason.CONTROLLED_SHUTDOWN, ElectionReason.PREFERRED)
 """The elections after a broker's crash, before its shutdown, and after its return."""

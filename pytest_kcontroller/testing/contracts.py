@@ -13,7 +13,6 @@ from typing import Any, ClassVar
 import pytest
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.wording import NOTE_SECTION, POLICIES_KEY
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, has_own_rule
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.testing.attributes import check_attributes
@@ -24,6 +23,7 @@ from pytest_kcontroller.testing.report import Report, Verdict
 from pytest_kcontroller.testing.rules import EXCEPTIONS, checked_waivers
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
+from pytest_kcontroller.utils.wording import NOTE_SECTION, POLICIES_KEY
 
 _reports: dict[type, Report | UsageError] = {}
 

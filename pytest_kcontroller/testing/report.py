@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pytest_kcontroller.model.policies import waiver_hint
-from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.testing.rules import Rules, Violation
 from pytest_kcontroller.testing.series_effect import SeriesEffect
+from pytest_kcontroller.utils.wording import abridge, inflect
 
 MAX_LISTED = 20
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 RESERVED = "zookeeper"
 """The top-level znode that ZooKeeper reserves."""

@@ -18,7 +18,7 @@ from dataclasses import field
 from enum import StrEnum
 from typing import ClassVar, Protocol
 
-from pytest_kcontroller.model.values import value
+from pytest_kcontroller.utils.values import value
 
 __all__ = [
     "ANY_VERSION",

@@ -20,9 +20,9 @@ from dataclasses import dataclass
 from functools import lru_cache, partial
 from typing import Any, NamedTuple, cast
 
-from pytest_kcontroller.model.turns import Yielder
-from pytest_kcontroller.model.values import value
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.turns import Yielder
+from pytest_kcontroller.utils.values import value
 from pytest_kcontroller.zookeeper.request_size import op_size
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,

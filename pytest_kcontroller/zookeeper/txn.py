@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pytest_kcontroller.model.values import value
+from pytest_kcontroller.utils.values import value
 
 
 @value(frozen=True, slots=True, kw_only=True)

@@ -27,7 +27,7 @@ from pytest_kcontroller.model.cluster import (
     TopicState,
     make_state,
 )
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 
 __all__ = [
     "BROKER_IDS",

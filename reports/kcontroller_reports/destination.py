@@ -14,8 +14,8 @@ from pathlib import Path
 from kcontroller_reports.spark.filesystem import Location
 from kcontroller_reports.tables import TABLE_NAMES
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import paths
-from pytest_kcontroller.model.file_kinds import is_incidental
+from pytest_kcontroller.utils import paths
+from pytest_kcontroller.utils.file_kinds import is_incidental
 
 #: The files of a report. A directory that holds other files, except incidental ones, is never replaced.
 PAGE = "report.html"

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 #: A command that is cut does not work, and the options of a plugin can be long.
 MAX_COMMAND = 20_000

@@ -34,7 +34,7 @@ from kcontroller_reports.spark.filesystem import Location
 from kcontroller_reports.spark.tuning import tune
 from kcontroller_reports.store import Store, merge
 from kcontroller_reports.tables import Tables, sorted_tables, with_run_columns, without_duplicates
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 if TYPE_CHECKING:
     from kcontroller_reports.output.sections import Section

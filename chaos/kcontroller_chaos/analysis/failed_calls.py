@@ -9,8 +9,8 @@ from typing import Any
 from kcontroller_chaos.history.read import Event
 from kcontroller_chaos.history.typed import PluginChosenLine
 from pytest_kcontroller import shell
-from pytest_kcontroller.model.text import json_or_none, printable_lines
 from pytest_kcontroller.plugin.child_processes import shell_command
+from pytest_kcontroller.utils.text import json_or_none, printable_lines
 
 WITNESS_KEY = "failed_call"
 _SETTING = "--node-requirements (pytest: --kc-node-requirements)"

@@ -39,8 +39,8 @@ from pytest_kcontroller.model.history import (
     FaultSkipped,
     TestAction,
 )
-from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.model.workload_target import is_workload_target
+from pytest_kcontroller.utils.wording import abridge, inflect
 
 E = TypeVar("E", bound=Effect)
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 from pytest_kcontroller.wire.topic_ids import topic_uuid
 from pytest_kcontroller.zookeeper.znodes import (
     BROKER_IDS,

@@ -12,7 +12,7 @@ from pytest_kcontroller.infra.proxy import server
 from pytest_kcontroller.infra.proxy.server_choice import ServerChoice
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
-from pytest_kcontroller.model.best_effort import best_effort
+from pytest_kcontroller.utils.best_effort import best_effort
 
 __all__ = ("check", "execute", "new_run", "start_of", "versions")
 

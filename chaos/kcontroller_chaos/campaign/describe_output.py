@@ -13,7 +13,7 @@ from pathlib import Path
 from kcontroller_chaos.campaign.listing import ListedPartition, Listing, TopicHeader, observers_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import NO_LEADER
-from pytest_kcontroller.model.text import short_repr
+from pytest_kcontroller.utils.text import short_repr
 
 _FLAGS = re.IGNORECASE | re.MULTILINE  # Kafka 0.8.0 prints the labels in lower case
 _NUMBER = r"[0-9]{1,10}+(?![0-9])"

@@ -35,11 +35,11 @@ from kcontroller_chaos.workloads.probe.workload import Probe
 from kcontroller_chaos.workloads.produce import Produce
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.runtime.rng import NamedRng
+from pytest_kcontroller.utils.text import safe_repr
 
 DOWN = "kill"
 """The fault that keeps a node down for the whole run."""

@@ -10,8 +10,8 @@ from typing import Any
 from kcontroller_chaos.campaign.describe_output import LEADERS, OFFLINE, SHRUNK
 from kcontroller_chaos.campaign.listing import ListedPartition, Listing, TopicHeader
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import short_repr
-from pytest_kcontroller.model.text_files import parse_json
+from pytest_kcontroller.utils.text import short_repr
+from pytest_kcontroller.utils.text_files import parse_json
 
 TEXT = re.compile(r'^ *+topic "[^"\n]{1,1000}+" with [0-9]{1,10}+ partitions:', re.MULTILINE)
 _JSON = re.compile(r'\{\s*+"(?:originating_broker|brokers|controllerid|query)"')

@@ -22,7 +22,7 @@ from kcontroller_chaos.campaign.describe_output import (
 from kcontroller_chaos.campaign.listing import Listing, read_pasted
 from kcontroller_chaos.campaign.reassignment_json import CURRENT, LOG_DIRS, OBJECT, parse_reassignment
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import file_kinds
+from pytest_kcontroller.utils import file_kinds
 
 FORMATS = "use the output of `kafka-topics.sh --describe` or `kcat -L`, or JSON of `kafka-reassign-partitions.sh`"
 ALL_OR_NONE = "list all partitions of a topic, or none"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.campaign.layout import Layout
 from pytest_kcontroller.model.topic_config import NO_EFFECT, TOPIC_KEYS, find_invalid_topic_config
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 def select_configs(layout: Layout, *, apply: bool) -> tuple[dict[str, dict[str, str]], list[str]]:

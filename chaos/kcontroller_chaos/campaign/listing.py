@@ -7,10 +7,10 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import clean_pasted
-from pytest_kcontroller.model.text_files import MIB, decode, read_bytes
 from pytest_kcontroller.model.topic_names import RULE, topic_name_error
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.text import clean_pasted
+from pytest_kcontroller.utils.text_files import MIB, decode, read_bytes
+from pytest_kcontroller.utils.wording import abridge
 
 MAX_LISTING_BYTES = 64 * MIB
 MAX_REPLICAS = 1000

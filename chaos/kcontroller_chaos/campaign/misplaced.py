@@ -12,7 +12,7 @@ from kcontroller_chaos.catalogue.placement import FAULT_KEYS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 _PRODUCER_KEYS = {
     "request.timeout.ms": "request_timeout_s",

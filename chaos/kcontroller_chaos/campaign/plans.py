@@ -11,8 +11,8 @@ from kcontroller_chaos.campaign.listing import read_pasted
 from kcontroller_chaos.campaign.reassignment_json import PROPOSED, parse_reassignment
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import file_kinds
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils import file_kinds
+from pytest_kcontroller.utils.suggestions import nearest
 from pytest_kcontroller.zookeeper.znodes import encode_reassignments
 
 MAX_BATCH_BYTES = 1_000_000

@@ -11,8 +11,8 @@ from typing import Any
 
 from kcontroller_chaos.campaign.listing import ListedPartition, Listing, observers_error
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import short_repr
-from pytest_kcontroller.model.text_files import parse_json
+from pytest_kcontroller.utils.text import short_repr
+from pytest_kcontroller.utils.text_files import parse_json
 
 CURRENT = "current"
 """The word that marks the title of the current assignment in the output of `--generate`."""

@@ -8,8 +8,8 @@ from typing import Any
 from kcontroller_chaos.admin.set_config import SetConfig
 from kcontroller_chaos.campaign.specs import AdminSpec, TopicSpec, WorkloadSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError
-from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS, format_config
+from pytest_kcontroller.utils.text import int_or_none
 
 _UNITS_MS = {"log.retention.hours": 3_600_000, "log.retention.minutes": 60_000, "log.retention.ms": 1}
 """A later setting overrides an earlier one."""

@@ -7,8 +7,8 @@ from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 
 from kcontroller_chaos.campaign.sequences import Chain
-from pytest_kcontroller.model.text import clean_pasted, short_repr
 from pytest_kcontroller.runtime.rng import MAX_SEED
+from pytest_kcontroller.utils.text import clean_pasted, short_repr
 
 MAX_SEEDS = 1_000_000
 _MAX_LISTED = 1000

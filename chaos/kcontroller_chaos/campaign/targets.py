@@ -6,9 +6,9 @@ from collections.abc import Mapping
 
 from kcontroller_chaos.analysis.ownership.znodes import path_error
 from kcontroller_chaos.catalogue.placement import SERVER_OF, TARGETS, ZOOKEEPER, node_target
-from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.workload_target import is_workload_target
+from pytest_kcontroller.utils.suggestions import nearest
+from pytest_kcontroller.utils.text import int_or_none
 
 PROGRAM_TARGETS = ("owner-of:/a/znode", "random", "node:N")
 """The targets that work with a user's program. `zookeeper`, which is implicit, and `rack:NAME` also do."""

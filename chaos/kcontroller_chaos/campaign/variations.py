@@ -18,7 +18,7 @@ from kcontroller_chaos.campaign.keys import CLUSTER, VARIED_SECTIONS, VARY, WEIG
 from kcontroller_chaos.campaign.misplaced import with_place
 from kcontroller_chaos.campaign.tables import InvalidEntryError
 from kcontroller_chaos.catalogue import load_catalogue
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 Document = Mapping[str, Any]
 Choices = Mapping[str, str]

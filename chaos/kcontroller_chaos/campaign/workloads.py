@@ -21,8 +21,8 @@ from kcontroller_chaos.workloads.command.workload import WITHOUT_COPIES, Command
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing, health_checks_in
 from pytest_kcontroller.cluster.program import Program
-from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.workload_target import is_workload_target, targets_of_copy
+from pytest_kcontroller.utils.suggestions import nearest
 
 MAX_PROCESSES = 200
 """The limit for one workload. Each process has its own connections to the nodes."""

@@ -7,7 +7,7 @@ from typing import Any
 
 from kcontroller_chaos.admin import ACTIONS, AdminAction
 from kcontroller_chaos.catalogue.key import ACTION_TYPES, InvalidKeyError, Key, check_values, parameters
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 
 def keys_of(kind: str) -> tuple[Key, ...]:

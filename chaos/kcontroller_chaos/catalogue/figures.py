@@ -8,7 +8,7 @@ from typing import Any
 
 from kcontroller_chaos.figures import Figure
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 _NAME = re.compile(r"[a-z][a-z0-9_]{0,63}")
 _MAX_TEXT = 100

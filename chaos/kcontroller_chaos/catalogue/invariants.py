@@ -7,7 +7,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue.key import WORKLOAD_TYPES, InvalidKeyError, Key, check_values, parameters
 from kcontroller_chaos.znode_invariants import KINDS, ZnodeInvariant
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 KIND = "kind"
 

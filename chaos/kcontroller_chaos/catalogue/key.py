@@ -24,8 +24,8 @@ from typing import Any, get_type_hints
 from kcontroller_chaos.history.former import renamed_hint
 from kcontroller_chaos.workloads.workload import KEY
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import short_repr
+from pytest_kcontroller.utils.suggestions import nearest
+from pytest_kcontroller.utils.text import short_repr
 
 MAX_NUMBER = 10**9
 """The upper bound of a key that declares none."""

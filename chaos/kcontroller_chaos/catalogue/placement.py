@@ -15,10 +15,10 @@ from kcontroller_chaos.faults.pause import Pause
 from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import ENSEMBLE_LINK_CAPABILITIES
 from pytest_kcontroller.model.history import LeaderElected
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.runtime.loading import load_with_timeout
+from pytest_kcontroller.utils.text import safe_repr
 
 _EFFECTS_HINT = (
     "let its method declared_effects(self) return a list of kcontroller_chaos.effects, such as [Pause()], or []"

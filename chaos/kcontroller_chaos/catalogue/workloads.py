@@ -13,10 +13,10 @@ from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads.workload import field_names
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.plugin.misspellings import misspelt_override
 from pytest_kcontroller.runtime.loading import load_with_timeout
+from pytest_kcontroller.utils.text import safe_repr
 
 T = TypeVar("T")
 

@@ -12,7 +12,7 @@ from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_chaos.history.former import current_text
 from kcontroller_chaos.history.rundir import read_json, write_json
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.shapes import (
+from pytest_kcontroller.utils.shapes import (
     Shape,
     shape_of,
 )

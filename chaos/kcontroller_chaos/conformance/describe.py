@@ -13,7 +13,7 @@ from kcontroller_chaos.conformance.checking import Outcome, Result
 from kcontroller_chaos.conformance.differences import Aspect, Difference
 from kcontroller_chaos.conformance.fields import not_compared
 from kcontroller_chaos.conformance.recordings import NO_RESPONSE, Step
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 NAMES = {
     "ce": "controller_epoch",

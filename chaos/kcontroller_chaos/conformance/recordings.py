@@ -49,7 +49,7 @@ from typing import Any
 
 from kcontroller_chaos.conformance.validation import find_problem
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import MIB, decode, parse_json, read_bytes
+from pytest_kcontroller.utils.text_files import MIB, decode, parse_json, read_bytes
 
 DATA = Path(__file__).parent / "data"
 FORMAT = 1

@@ -7,7 +7,7 @@ import reprlib
 from collections.abc import Mapping
 from typing import Any
 
-from pytest_kcontroller.model.shapes import (
+from pytest_kcontroller.utils.shapes import (
     ANY,
     LIST,
     OBJECT,

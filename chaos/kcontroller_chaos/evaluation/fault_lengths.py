@@ -11,7 +11,7 @@ from kcontroller_chaos.catalogue.placement import GENERATED_ID_PREFIX
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.recovery import FaultRecord
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 SIMULATED = "simulated"
 """The version of ZooKeeper in the run.json of a simulated run."""

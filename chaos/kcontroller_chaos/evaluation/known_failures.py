@@ -14,7 +14,7 @@ from kcontroller_chaos.evaluation.windows import violation_start_us
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import PluginRuleFailed
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.wording import inflect
 
 
 def mark_known(

@@ -15,8 +15,8 @@ from kcontroller_chaos.invariants import CHECK_TIMEOUT_S
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import RunStarted
 from pytest_kcontroller.model.history.codes import Note, NoteCode
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
+from pytest_kcontroller.utils.text import safe_repr
 
 MAX_VALUE = 1e100
 """Sums and differences of larger values could overflow."""

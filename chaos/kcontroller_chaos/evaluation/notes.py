@@ -13,7 +13,7 @@ from kcontroller_chaos.znode_invariants.failover import FailoverWithin
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin
 from pytest_kcontroller.model.history import ClockStepped, LinkNote, RunTiming
 from pytest_kcontroller.model.history.engine import describe_clock_step
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.wording import inflect
 
 _OVERRUN_MARGIN_US = 1_000_000
 """A cut gets a note if it lasted this much longer than twice its planned duration."""

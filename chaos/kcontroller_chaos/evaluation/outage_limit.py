@@ -18,7 +18,7 @@ from kcontroller_chaos.analysis.tolerances import MAX_SILENCE_US, SLOW_ACK_US
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history.codes import Note, NoteCode
-from pytest_kcontroller.model.wording import abridge, pluralize
+from pytest_kcontroller.utils.wording import abridge, pluralize
 
 _BLIND_LIMITS = {
     "max_recovery_ms": "counts only elections, without the wait for a session to expire",

@@ -22,8 +22,8 @@ from kcontroller_chaos.evaluation.recovery_waits import Waits, waited_us
 from kcontroller_chaos.faults._counted import MAX_COUNT
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
-from pytest_kcontroller.model.secret_values import is_secret_option
 from pytest_kcontroller.model.workload_target import is_workload_target
+from pytest_kcontroller.utils.secret_values import is_secret_option
 
 SKIPPED = "skipped"
 """The status of an optional fault that found no target or never triggered. It counts as neither applied nor failed."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRefusedRequest
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 MAX_LISTED = 10
 

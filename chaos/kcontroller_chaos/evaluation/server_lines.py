@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.server_faults import ServerReach
-from pytest_kcontroller.model.wording import abridge, inflect
+from pytest_kcontroller.utils.wording import abridge, inflect
 
 _NO_NODE = "no node was connected to the ZooKeeper server; to follow a node, use a target such as `server-of:node:0`"
 _ALL_LAG = (

@@ -15,7 +15,7 @@ from kcontroller_chaos.evaluation.figures import FIGURES, Figures
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants import OWNERSHIP_KINDS
 from pytest_kcontroller.model.history import FaultAsked
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 _OWNER_OF = "owner-of:"
 

@@ -12,7 +12,7 @@ from kcontroller_chaos.effects import CLIENT, ZOOKEEPER, LinkCut, LinkEffect, Pa
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import ProcessExited
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 def stale_leader_notes(history: History, unmeasured: Collection[str]) -> Iterator[str]:

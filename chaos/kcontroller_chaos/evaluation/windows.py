@@ -29,7 +29,7 @@ from pytest_kcontroller.model.history import (
     ZkTree,
 )
 from pytest_kcontroller.model.history.event import Focus, HistoryEvent, Rank, parsed
-from pytest_kcontroller.model.text import format_value
+from pytest_kcontroller.utils.text import format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 RADIUS_US = 2_000_000

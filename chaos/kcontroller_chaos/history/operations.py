@@ -55,7 +55,7 @@ from pathlib import Path
 from typing import Any, BinaryIO, cast
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from pytest_kcontroller.model.shapes import (
+from pytest_kcontroller.utils.shapes import (
     ANY,
     BOOLEAN,
     INTEGER,

@@ -39,10 +39,10 @@ from typing import Any
 from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError, writing
-from pytest_kcontroller.model import file_kinds, paths
 from pytest_kcontroller.runtime.atomic_files import write_atomically
 from pytest_kcontroller.runtime.platforms import file_name
 from pytest_kcontroller.runtime.real import RunStart
+from pytest_kcontroller.utils import file_kinds, paths
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,7 +8,7 @@ from typing import Any
 
 from kcontroller_chaos.history.upgrade import upgrade_action
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import parse_json, read_text, stored_size
+from pytest_kcontroller.utils.text_files import parse_json, read_text, stored_size
 
 SCHEDULE_HINT = "restore it, or run the campaign file: kcontroller replay FILE --seed N"
 

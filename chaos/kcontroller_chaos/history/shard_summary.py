@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Any, Self
 
 from pytest_kcontroller.errors import UsageError, writing
-from pytest_kcontroller.model.text import json_or_none
-from pytest_kcontroller.model.text_files import MIB
 from pytest_kcontroller.runtime.atomic_files import write_atomically
+from pytest_kcontroller.utils.text import json_or_none
+from pytest_kcontroller.utils.text_files import MIB
 
 FORMAT = 1
 SUFFIX = ".runs.jsonl.gz"

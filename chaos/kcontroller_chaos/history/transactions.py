@@ -13,8 +13,8 @@ from typing import Annotated, Any
 
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event
 from pytest_kcontroller.model.history.fields import Session
-from pytest_kcontroller.model.text import format_item, format_value, json_or_none
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.text import format_item, format_value, json_or_none
+from pytest_kcontroller.utils.wording import abridge
 from pytest_kcontroller.zookeeper.session import BadVersionError, NodeExistsError, NoNodeError, NotEmptyError
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, TOPICS, parse_state_path

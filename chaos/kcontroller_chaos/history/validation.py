@@ -18,7 +18,7 @@ from pytest_kcontroller.model.history import FaultAsked, KraftTree, NodeMetadata
 from pytest_kcontroller.model.history.engine import AdminEvent
 from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, field_names
 from pytest_kcontroller.model.history.fields import COLUMNS
-from pytest_kcontroller.model.shapes import (
+from pytest_kcontroller.utils.shapes import (
     BOOLEAN,
     INTEGER,
     OBJECT,

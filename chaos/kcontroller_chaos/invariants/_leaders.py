@@ -14,7 +14,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.typed import RunAuditedLine
 from kcontroller_chaos.invariants._audited import AuditedInvariant, Finding
 from pytest_kcontroller.model.history import NodeStopping, RunTiming
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.wording import inflect
 
 
 class LeaderInvariant(AuditedInvariant):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH
 
 

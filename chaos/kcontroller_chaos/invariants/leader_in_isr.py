@@ -20,7 +20,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.history import NodeStarted, RunStarted
-from pytest_kcontroller.model.text import format_item, format_value
+from pytest_kcontroller.utils.text import format_item, format_value
 
 
 class LeaderInIsr(Invariant):

@@ -14,7 +14,7 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import silent_nodes
 from pytest_kcontroller.cluster.tree import metadata_pairs
 from pytest_kcontroller.model.history import NodeStarted, RunEnded
-from pytest_kcontroller.model.text import format_value
+from pytest_kcontroller.utils.text import format_value
 
 
 class MetadataAgreesAfterHealing(Invariant):

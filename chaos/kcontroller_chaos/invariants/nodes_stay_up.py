@@ -29,7 +29,7 @@ from pytest_kcontroller.model.history import (
     RunEnded,
     ZkTree,
 )
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 
 class NodesStayUp(Invariant):

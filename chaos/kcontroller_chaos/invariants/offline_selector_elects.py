@@ -18,7 +18,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import PluginChosen, SelectorCalled, SelectorNoLeader
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 FIRST_SCHEMA = 3
 

@@ -23,9 +23,9 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.typed import WorkloadAwaitedLine, WorkloadExitedLine
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import ProcessExited, WorkloadAwaited, WorkloadExited
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import abridge, pluralize
 from pytest_kcontroller.model.workload_target import targets_of_copy
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import abridge, pluralize
 
 _IDLE_HINT = (
     "if it is only slow, increase `catch_up_s`; an idle service passes if it exits when it has finished, "

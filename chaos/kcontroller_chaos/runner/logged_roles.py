@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.utils.text import json_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, state_path
 
 

@@ -17,7 +17,7 @@ from urllib.parse import quote, urlsplit
 
 from kcontroller_chaos.history.rundir import utc_timestamp
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 COMMIT_VARIABLE = "KC_COMMIT"
 #: Passes the caller's provenance as JSON to the runner's container, which has neither .git nor the CI job's variables.

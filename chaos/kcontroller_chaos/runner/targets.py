@@ -31,8 +31,8 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, GROUPS
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.plugin.precedence import is_builtin
+from pytest_kcontroller.utils.text import int_or_none
 
 TARGET_S = 5.0
 """How long to wait for a target to exist. There is no `controller` during an election, for example."""

@@ -15,7 +15,7 @@ from kcontroller_chaos.history.rundir import read_json
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import LeaderElected
-from pytest_kcontroller.model.text import printable, short_repr
+from pytest_kcontroller.utils.text import printable, short_repr
 
 _INPUTS = {
     "versions": "the version of kcontroller or Python",

@@ -30,11 +30,11 @@ from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerE
 from pytest_kcontroller.infra.progress import progress_descriptor
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.child_processes import child_environment
 from pytest_kcontroller.runtime.platforms import file_name
 from pytest_kcontroller.runtime.process_tree import INHERITS_DESCRIPTORS, ProcessTree
 from pytest_kcontroller.runtime.real import RunStart
+from pytest_kcontroller.utils.wording import pluralize
 
 EXIT_TIMEOUT_S = 30.0
 """How long a worker may take to heal its cluster and exit before it is killed."""

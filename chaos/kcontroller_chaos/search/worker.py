@@ -23,10 +23,10 @@ from kcontroller_chaos.search.in_process import InProcessExecutor
 from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.errors import ExitCode, KControllerError, write_failure
 from pytest_kcontroller.infra.progress import bypass_capture
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.garbage import GC_THRESHOLDS
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 from pytest_kcontroller.runtime.process_tree import interrupt_main_thread, kill_own_tree
+from pytest_kcontroller.utils.text import safe_repr
 
 COLLECT_EVERY = 20
 """Runs between full collections. `GC_THRESHOLDS` alone would keep the cyclic garbage of finished runs for too long."""

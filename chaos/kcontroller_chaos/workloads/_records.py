@@ -18,7 +18,7 @@ from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.cluster.records import Client, Fetched, Sent
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 MAX_RATE = 10_000
 

@@ -11,7 +11,7 @@ from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.process import Process
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.secret_values import hide_secrets
+from pytest_kcontroller.utils.secret_values import hide_secrets
 
 STOP_S = 10.0
 KEY = "key"

@@ -27,7 +27,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
 )
 from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH, UNUSED_DIRECTORY, stands_for_a_leader
 from pytest_kcontroller.model.history import SessionMoved
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 @dataclass(kw_only=True, eq=False)

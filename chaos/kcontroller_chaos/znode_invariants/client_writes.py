@@ -18,7 +18,7 @@ from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.wording import inflect
 
 MAX_GAP_S = 5.0
 _LISTED = 3

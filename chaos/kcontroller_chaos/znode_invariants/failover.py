@@ -25,7 +25,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     unknown_layout,
 )
 from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 @dataclass(kw_only=True, eq=False)

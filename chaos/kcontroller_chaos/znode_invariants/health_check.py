@@ -16,7 +16,7 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, parameter
 from pytest_kcontroller.cluster.program.command import separator_problem
 from pytest_kcontroller.model.history import HealthChecked
-from pytest_kcontroller.model.secret_values import hide_secrets
+from pytest_kcontroller.utils.secret_values import hide_secrets
 
 T = TypeVar("T", bound=Invariant)
 

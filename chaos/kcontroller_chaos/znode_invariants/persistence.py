@@ -31,7 +31,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     violation_at,
 )
 from kcontroller_chaos.znode_invariants.replacements import find_replacements, trace_growth
-from pytest_kcontroller.model.text import int_or_none, json_or_none
+from pytest_kcontroller.utils.text import int_or_none, json_or_none
 
 
 class _Written(NamedTuple):

@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_config import (
     BROKER_KEYS,
     DYNAMIC_BROKER_KEYS,
@@ -23,6 +22,7 @@ from pytest_kcontroller.model.topic_config import (
     find_conflict,
     format_config,
 )
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 
 

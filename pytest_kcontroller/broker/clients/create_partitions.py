@@ -17,8 +17,8 @@ from pytest_kcontroller.model.assignment import AssignmentError, Load
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
 from pytest_kcontroller.model.config_input import UNDECLARED, Config, config_input
 from pytest_kcontroller.model.new_partitions import add_partitions_request, check_added_replicas
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     CreatePartitionsRequest,

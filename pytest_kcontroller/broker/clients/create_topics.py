@@ -24,7 +24,7 @@ from pytest_kcontroller.model.new_partitions import (
     check_new_topic,
     check_replicas,
 )
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     CreatableTopic,

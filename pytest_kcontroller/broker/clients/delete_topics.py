@@ -11,8 +11,8 @@ from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import mark_for_deletion
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     DeletableTopicResult,

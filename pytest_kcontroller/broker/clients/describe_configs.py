@@ -17,8 +17,8 @@ from pytest_kcontroller.broker.clients.configs import (
 )
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import RejectedError
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     DescribeConfigsRequest,

@@ -16,8 +16,8 @@ from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.describe_configs import check_broker_id, check_broker_type
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, notify
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_config import DYNAMIC_BROKER_KEYS, ConfigKey, ConfigType, split_list
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlterableConfig,

@@ -9,7 +9,7 @@ from functools import lru_cache
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 
 FORMAT_VERSION = 0
 METADATA = "partition.metadata"

@@ -17,7 +17,7 @@ from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import columns
 from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import ExitCode, UsageError
-from pytest_kcontroller.model.text import printable, printable_lines
+from pytest_kcontroller.utils.text import printable, printable_lines
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import Comparison, RunSpec, RunSummary

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli.output.text import labelled
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search.coverage import Coverage

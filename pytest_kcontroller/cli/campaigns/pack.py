@@ -10,8 +10,8 @@ from typing import Any
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.model.text import MAX_LENGTH, printable
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.text import MAX_LENGTH, printable
+from pytest_kcontroller.utils.wording import pluralize
 
 HELP = "pack runs for an upload: one file for those that held, directories for the others"
 

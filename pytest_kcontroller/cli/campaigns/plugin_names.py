@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from pytest_kcontroller.model.best_effort import best_effort
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.best_effort import best_effort
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import abridge
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import RunSummary

@@ -50,7 +50,7 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.history.rundir import probe_path
     from kcontroller_chaos.search import RunSpec, StoredRun
     from pytest_kcontroller.cli.campaigns.batch import Batch
-    from pytest_kcontroller.model import paths
+    from pytest_kcontroller.utils import paths
 
     arguments.check_minimums(args, times=1)
     arguments.check_seed(args.seed, "--seed")

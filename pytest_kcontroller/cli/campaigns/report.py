@@ -14,8 +14,8 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.step_summary import append_failure, appending_errors
 from pytest_kcontroller.errors import ExitCode, MissingExtraError, UsageError
-from pytest_kcontroller.model.text import MAX_LENGTH, printable
 from pytest_kcontroller.runtime.garbage import rare_collections
+from pytest_kcontroller.utils.text import MAX_LENGTH, printable
 
 if TYPE_CHECKING:
     from kcontroller_chaos.comparison.result import Comparison
@@ -118,7 +118,7 @@ def _checked_request(args: argparse.Namespace, submitted: bool) -> _Request:
 
 
 def _check_store(store: Location, out: Location, *, must_exist: bool) -> None:
-    from pytest_kcontroller.model.file_kinds import STORE, is_empty_directory, wrong_kind
+    from pytest_kcontroller.utils.file_kinds import STORE, is_empty_directory, wrong_kind
 
     if f"{store.url}/".startswith(f"{out.url}/") or out.url.startswith(f"{store.url}/"):
         hint = "use separate directories for --store and -o"

@@ -13,10 +13,10 @@ import psutil
 from kcontroller_chaos.search import Executor, LocalExecutor, RunSpec, RunSummary
 from kcontroller_chaos.search.memory import MARGIN, MemoryBudget
 from kcontroller_chaos.search.stopwatch import stopwatch
-from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.debugger import has_debugger
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.quotas import memory_quota
+from pytest_kcontroller.utils.text import int_or_none
 
 MIN_START_S = 1.0
 MAX_START_S = 4.0

@@ -6,7 +6,7 @@ from kcontroller_chaos.evaluation.usage import Usage
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.step_summary import append_failure
 from pytest_kcontroller.errors import ExitCode
-from pytest_kcontroller.model.text import printable_lines
+from pytest_kcontroller.utils.text import printable_lines
 
 
 def judge_usage(usage: Usage, command: str, screen: Screen) -> ExitCode:

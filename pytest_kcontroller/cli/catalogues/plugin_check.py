@@ -14,7 +14,7 @@ from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model import lookalike_racks
-from pytest_kcontroller.model.text import clean_pasted
+from pytest_kcontroller.utils.text import clean_pasted
 
 if TYPE_CHECKING:
     from pytest_kcontroller.planner.live_brokers import LiveBrokers
@@ -95,7 +95,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     if args.scenarios and args.owns_process:
         _preload()
-    from pytest_kcontroller.model.text import printable
     from pytest_kcontroller.plugin.manager import load_plugins
     from pytest_kcontroller.runtime.own_rule import has_own_rule
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -105,6 +104,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.testing.rules import checked_waivers
     from pytest_kcontroller.testing.selector_rules import SelectorRules
     from pytest_kcontroller.testing.strategy_rules import StrategyRules
+    from pytest_kcontroller.utils.text import printable
 
     _accept_broker_racks(args)
     plugins = load_plugins(args.plugin)
@@ -229,8 +229,8 @@ def _layout_racks(names: Names, racks: dict[int, str], live: LiveBrokers) -> dic
 
 def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
     """Returns the kind of plugin that NAME refers to. Raises UsageError, also for an option of the other kind."""
-    from pytest_kcontroller.model.suggestions import nearest
     from pytest_kcontroller.plugin.manager import wrong_kind_error
+    from pytest_kcontroller.utils.suggestions import nearest
 
     names = {_SELECTOR: plugins.selectors.names, _STRATEGY: plugins.assignments.names}
     names = {args.kind: names[args.kind]} if args.kind else names

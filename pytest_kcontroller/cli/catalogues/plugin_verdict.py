@@ -19,7 +19,6 @@ from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.model.choice_rules import AVAILABILITY
 from pytest_kcontroller.model.plugin_wording import describe_choices, describe_effect
 from pytest_kcontroller.model.policies import NOTED_IF_LENIENT, POLICIES, waiver_hint
-from pytest_kcontroller.model.wording import abridge, inflect
 from pytest_kcontroller.plugin.manager import Choice, Plugins, split_choice
 from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -34,6 +33,7 @@ from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.rules import EXCEPTIONS, TIME, Rules, Violation
 from pytest_kcontroller.testing.scenarios import CAMPAIGN, Scenarios
 from pytest_kcontroller.testing.selector_rules import SelectorRules
+from pytest_kcontroller.utils.wording import abridge, inflect
 
 _OUTCOMES = (Outcome.HELD, Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.ENVIRONMENT)
 _MAX_LISTED = 12

@@ -62,8 +62,8 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.model.config_input import UNDECLARED, needs_config
     from pytest_kcontroller.model.election import ElectionReason
     from pytest_kcontroller.model.selection import LogEndsNeed, check_reason
-    from pytest_kcontroller.model.suggestions import nearest
     from pytest_kcontroller.plugin.manager import load_plugins
+    from pytest_kcontroller.utils.suggestions import nearest
 
     reasons = [reason.value for reason in ElectionReason]
     if args.reason not in reasons:
@@ -130,10 +130,10 @@ def _call(
     """Calls the selector as the controller does. Returns its result, why it is rejected or None, and a traceback."""
     from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
     from pytest_kcontroller.model.selection import rejection_reason
-    from pytest_kcontroller.model.text import safe_repr
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
     from pytest_kcontroller.runtime.scale import scale_timeout
     from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
+    from pytest_kcontroller.utils.text import safe_repr
 
     limit_s = scale_timeout(limit_s or LIMIT_S)
     try:

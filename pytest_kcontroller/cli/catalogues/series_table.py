@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pytest_kcontroller.cli.output.text import columns
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.series_effect import Figures, SeriesEffect
+from pytest_kcontroller.utils.wording import pluralize
 
 _IN_ONE_RACK = "topics with all leaders in one rack"
 

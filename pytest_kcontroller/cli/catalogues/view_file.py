@@ -39,21 +39,22 @@ from types import MappingProxyType
 from typing import Annotated, Any
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import file_kinds, lookalike_racks
+from pytest_kcontroller.model import lookalike_racks
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.cluster_view import Row
 from pytest_kcontroller.model.config_input import Unavailable, config_input
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
 from pytest_kcontroller.model.given_cluster import given_cluster
 from pytest_kcontroller.model.selection import partition_view, with_log_ends
-from pytest_kcontroller.model.shapes import (
+from pytest_kcontroller.utils import file_kinds
+from pytest_kcontroller.utils.shapes import (
     INTEGER,
     integer,
     list_of,
     record,
     shape_of,
 )
-from pytest_kcontroller.model.text_files import parse_json, read_text
+from pytest_kcontroller.utils.text_files import parse_json, read_text
 
 _HINT = "the source checkout's docs/3-reference/cli.md lists the keys of a view file"
 _Count = Annotated[int, integer(0)]

@@ -11,8 +11,8 @@ from pathlib import Path
 from docker.utils import exclude_paths
 
 from pytest_kcontroller.cli.container.project import CACHES, Project
-from pytest_kcontroller.model.text_files import read_text
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.text_files import read_text
+from pytest_kcontroller.utils.wording import abridge
 
 _MAX_NAMED = 10
 

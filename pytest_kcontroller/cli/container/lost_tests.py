@@ -17,7 +17,7 @@ import pytest
 
 from pytest_kcontroller.cli.container.project import Project
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import decode
+from pytest_kcontroller.utils.text_files import decode
 
 REMEDY = "start the runner in a folder that contains it, without excluding it"
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pytest_kcontroller.cli.container.lifetime import Upload
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import peek_text
+from pytest_kcontroller.utils.text_files import peek_text
 
 STATE = ".kcontroller-runner"
 """The project's folder for pytest's temporary directories, which have the logs of failed tests."""

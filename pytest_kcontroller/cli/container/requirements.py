@@ -29,9 +29,9 @@ from pytest_kcontroller.cli.container.private_sources import (
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.cluster.hosts.docker.contents import DISTRIBUTION
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text_files import parse_toml, read_text
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.suggestions import nearest
+from pytest_kcontroller.utils.text_files import parse_toml, read_text
+from pytest_kcontroller.utils.wording import abridge
 
 _OWN = re.compile(r"(?i)(^|/|egg=)pytest[-_.]kcontroller(-\d|/?$|[.\s\[<>=!~@;#&(])")
 _PROJECT = re.compile(r"((-e|--editable)[ =]*)?(file:)?\./?(\[.*\])?")

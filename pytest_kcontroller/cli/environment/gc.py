@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.leftovers import Found, Item

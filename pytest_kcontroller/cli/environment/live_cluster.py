@@ -23,9 +23,9 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.server import any_responds
 from pytest_kcontroller.model.cluster import Broker
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RealClock, RunStart
+from pytest_kcontroller.utils.wording import pluralize
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
 from pytest_kcontroller.zookeeper.session import (
     ConnectionLossError,

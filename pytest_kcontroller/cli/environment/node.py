@@ -15,7 +15,7 @@ from typing import Any
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import clean_pasted, printable
+from pytest_kcontroller.utils.text import clean_pasted, printable
 
 HELP = "run one node in the foreground"
 

@@ -15,9 +15,9 @@ from pathlib import Path
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
-from pytest_kcontroller.model.wording import inflect
 from pytest_kcontroller.runtime.platforms import MACOS, WINDOWS, raise_macos_descriptor_limit, usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
+from pytest_kcontroller.utils.wording import inflect
 
 # The statuses of a probe.
 OK = "ok"

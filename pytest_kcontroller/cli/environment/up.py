@@ -15,8 +15,8 @@ from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, MIN_SESSION_MS
 from pytest_kcontroller.model.security import PLAINTEXT, PROTOCOLS
-from pytest_kcontroller.model.text import clean_pasted
 from pytest_kcontroller.model.topology import MAX_NODES, Topology, TopologyError, topology_of
+from pytest_kcontroller.utils.text import clean_pasted
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.live_cluster import Topic

@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from pytest_kcontroller.cli.output.streams import discard_output
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError, UsageError, write_failure
-from pytest_kcontroller.model.text import printable_lines, safe_repr
+from pytest_kcontroller.utils.text import printable_lines, safe_repr
 
 OUTPUT_ERRORS = (OSError, UsageError, EnvironmentFailure)
 """What writing a file or a run directory can raise. A command that has its result prints these and carries on."""

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pytest_kcontroller.errors import KControllerError, write_failure
 from pytest_kcontroller.infra.markdown import escape
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 STEP_SUMMARY = "GITHUB_STEP_SUMMARY"
 

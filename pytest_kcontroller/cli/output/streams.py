@@ -9,8 +9,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, TextIO, cast
 
-from pytest_kcontroller.model.text import escape_ci_commands
 from pytest_kcontroller.runtime.platforms import WINDOWS
+from pytest_kcontroller.utils.text import escape_ci_commands
 
 
 def prepare_streams() -> None:

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import lookalike_racks
-from pytest_kcontroller.model.text import clean_pasted, safe_repr
-from pytest_kcontroller.model.text_files import MIB, read_text
+from pytest_kcontroller.utils.text import clean_pasted, safe_repr
+from pytest_kcontroller.utils.text_files import MIB, read_text
 
 MAX_BROKER_ID = 2**31 - 1
 MAX_RANGE = 10_000

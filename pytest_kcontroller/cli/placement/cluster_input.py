@@ -12,9 +12,9 @@ from kcontroller_chaos.campaign.layout import Layout, read_layout
 from pytest_kcontroller.cli.placement.brokers import Racks, combine_brokers, parse_racks
 from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.wording import abridge
 from pytest_kcontroller.planner.live_brokers import LiveBrokers, find_in_sync
 from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
+from pytest_kcontroller.utils.wording import abridge
 
 _MAX_NAMED = 5
 _USUAL_REPLICAS = 3

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import clean_pasted, safe_repr
-from pytest_kcontroller.model.text_files import MIB, read_text
+from pytest_kcontroller.utils.text import clean_pasted, safe_repr
+from pytest_kcontroller.utils.text_files import MIB, read_text
 
 MAX_BYTES = 256 * MIB
 HINT = "save the whole output of `kafka-log-dirs.sh --bootstrap-server HOST:PORT --describe`"

@@ -15,7 +15,7 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json, tolerant_stdout
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.errors import ExitCode, UsageError
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.placement.cluster_input import ClusterInput

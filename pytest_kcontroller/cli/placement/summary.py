@@ -8,11 +8,11 @@ from typing import Any
 
 from pytest_kcontroller.cli.output.text import columns
 from pytest_kcontroller.cli.placement.cluster_input import ClusterInput
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.planner.live_brokers import LiveBrokers
 from pytest_kcontroller.planner.order_comparison import SITUATIONS
 from pytest_kcontroller.planner.proposal import Proposal
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import pluralize
 
 _MEASURES = {"replicas": "replicas", "leaders": "preferred leaders", "bytes": "bytes"}
 

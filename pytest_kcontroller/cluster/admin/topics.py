@@ -13,9 +13,9 @@ from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequ
 from pytest_kcontroller.model.cluster import Assignment, TopicState
 from pytest_kcontroller.model.cluster_view import Topics
 from pytest_kcontroller.model.config_input import Config, config_input
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_config import find_invalid_topic_config, format_config
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
+from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, decode_config, encode_config
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,

@@ -7,7 +7,7 @@ import re
 from itertools import count, takewhile
 from pathlib import Path
 
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 TAIL_BYTES = 1 << 18
 MAX_QUOTED = 400

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 if sys.platform != "win32":
     import pwd

@@ -21,7 +21,7 @@ from pytest_kcontroller.cluster.program.command import missing_script_hint, shel
 from pytest_kcontroller.cluster.program.placeholders import NAMED_PORT, Placeholders
 from pytest_kcontroller.cluster.program.ready import Ready
 from pytest_kcontroller.cluster.program.templates import Template
-from pytest_kcontroller.model.secret_values import hide_secrets, hide_secrets_in_words
+from pytest_kcontroller.utils.secret_values import hide_secrets, hide_secrets_in_words
 
 BUILTIN_ONLY_KEYS = (
     "log_dirs",

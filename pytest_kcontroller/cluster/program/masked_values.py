@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from urllib.parse import unquote
 
 from pytest_kcontroller.masking import add_secret
-from pytest_kcontroller.model.secret_references import REFERENCE
-from pytest_kcontroller.model.secret_values import hide_secrets, hide_secrets_in_words, is_secret
+from pytest_kcontroller.utils.secret_references import REFERENCE
+from pytest_kcontroller.utils.secret_values import hide_secrets, hide_secrets_in_words, is_secret
 
 
 def mask_secrets_of(commands: Iterable[Sequence[str]], env: Mapping[str, str], expand: Callable[[str], str]) -> None:

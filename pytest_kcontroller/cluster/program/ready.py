@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.cluster.program.command import split_command
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError
 from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDER
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 READY: Mapping[str, str] = {
     "session": "the node has a ZooKeeper session",

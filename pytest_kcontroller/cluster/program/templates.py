@@ -17,7 +17,7 @@ from pathlib import Path
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError, check_no_nul
 from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders, general
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import to_text
+from pytest_kcontroller.utils.text_files import to_text
 
 KEY = "templates"
 MAX_TEMPLATE_BYTES = 1 << 20

@@ -20,8 +20,8 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 from pytest_kcontroller.model.history import PluginBreach, PluginJudged, PluginRuleFailed, Record, SelectorDiffered
 from pytest_kcontroller.model.policies import SELECTOR_POLICIES, SETTLED_PREFERENCE, declared_waivers
 from pytest_kcontroller.model.selection import copy_view, defines_preferred_leader
-from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, Ruling, has_own_rule
+from pytest_kcontroller.utils.values import value
 
 MAX_INPUTS = 20
 """How many breaches of each rule in a batch are recorded with their input, which is long."""

@@ -20,7 +20,7 @@ from pytest_kcontroller.model.kafka_config import (
     LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS,
     LEADER_IMBALANCE_PER_BROKER_PERCENTAGE,
 )
-from pytest_kcontroller.model.turns import Chunks
+from pytest_kcontroller.utils.turns import Chunks
 
 INITIAL_DELAY_S = 5
 """The delay between a failover and the first check."""

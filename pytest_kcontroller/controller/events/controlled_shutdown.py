@@ -20,7 +20,7 @@ from pytest_kcontroller.controller.transitions import (
 from pytest_kcontroller.model.cluster import Broker, TopicPartition, is_stale_epoch
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ControllerControlledShutdown
-from pytest_kcontroller.model.turns import Chunks
+from pytest_kcontroller.utils.turns import Chunks
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ControlledShutdownResponse, RemainingPartition
 

@@ -11,7 +11,7 @@ from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.notifications import notifications
 from pytest_kcontroller.controller.reassignment import complete
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.model.text import format_item
+from pytest_kcontroller.utils.text import format_item
 from pytest_kcontroller.zookeeper.partition_lists import decode_partitions
 from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION
 

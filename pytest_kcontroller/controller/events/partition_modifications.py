@@ -13,8 +13,8 @@ from pytest_kcontroller.controller.fences import fence_of_topics
 from pytest_kcontroller.controller.loading import read_topics
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import TopicState
-from pytest_kcontroller.model.text import format_item
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
+from pytest_kcontroller.utils.text import format_item
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.znodes import encode_topic, topic_path
 

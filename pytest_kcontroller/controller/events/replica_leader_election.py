@@ -22,9 +22,9 @@ from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason, ElectionType
-from pytest_kcontroller.model.text import format_item
-from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.text import format_item
+from pytest_kcontroller.utils.turns import Chunks
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
 from pytest_kcontroller.zookeeper.session import Delete

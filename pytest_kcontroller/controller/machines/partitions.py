@@ -24,7 +24,7 @@ from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureRea
 from pytest_kcontroller.model.cluster import NO_LEADER, Broker, LeaderAndIsr, TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import LeaderElected, Record, SelectorPreferred, SelectorWaited, SelectorWaiting
-from pytest_kcontroller.model.turns import Chunks
+from pytest_kcontroller.utils.turns import Chunks
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
 FIRST_LEADER = "new"

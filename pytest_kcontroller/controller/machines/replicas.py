@@ -17,8 +17,8 @@ from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.probe import trace_transitions
 from pytest_kcontroller.controller.transitions import REPLICA_FROM, FailureReason, ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.utils.turns import Chunks
 
 Failures = dict[tuple[TopicPartition, int], FailureReason]
 _NO_STATE_ZNODE = (FailureReason.VANISHED, FailureReason.NO_STATE)

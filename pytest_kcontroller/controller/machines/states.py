@@ -17,8 +17,8 @@ from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import FailureReason
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.history import ControllerFenced, Record
-from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, Holds
+from pytest_kcontroller.utils.turns import Chunks
 from pytest_kcontroller.zookeeper.session import Create, Node, SetData
 from pytest_kcontroller.zookeeper.store import FencedError, Stale, Store, WriteResult, Written
 from pytest_kcontroller.zookeeper.znodes import (

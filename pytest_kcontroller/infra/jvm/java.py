@@ -17,7 +17,7 @@ from pathlib import Path
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, MissingExtraError, UsageError, install_hint
 from pytest_kcontroller.infra.jvm.downloads import Download, download_cache
 from pytest_kcontroller.infra.jvm.environment import OPTION_VARIABLES, OPTIONS_NOTICE, jvm_environment
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 ZOOKEEPER_HOME = "KCONTROLLER_ZOOKEEPER_HOME"
 JAVA_VARIABLE = "KCONTROLLER_JAVA"

@@ -9,8 +9,8 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from pytest_kcontroller.infra.jvm.environment import OPTION_VARIABLES
-from pytest_kcontroller.model import paths
-from pytest_kcontroller.model.text_files import peek_text
+from pytest_kcontroller.utils import paths
+from pytest_kcontroller.utils.text_files import peek_text
 
 _SETTINGS_OPTION = re.compile(
     r"""(?:^|[\s"'=])(-g?s(?!erver)|-o\b|--offline|--(?:global-|install-)?settings|-Duser\.home|-Dmaven\.conf)"""

@@ -16,8 +16,8 @@ import psutil
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access, connect_request
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.utils.text import printable
 
 PROBE_TIMEOUT_S = 1.0
 TLS_TIMEOUT_S = 3.0

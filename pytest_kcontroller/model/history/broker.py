@@ -17,7 +17,7 @@ from pytest_kcontroller.model.history.fields import (
     Topic,
     Why,
 )
-from pytest_kcontroller.model.text import format_value
+from pytest_kcontroller.utils.text import format_value
 
 
 @event

@@ -8,7 +8,7 @@ from typing import Annotated, Any
 from pytest_kcontroller.model.history.engine import EngineEvent
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Batch, Focus, Rank, event
 from pytest_kcontroller.model.history.fields import Columns, Epoch
-from pytest_kcontroller.model.text import format_value
+from pytest_kcontroller.utils.text import format_value
 
 
 @event

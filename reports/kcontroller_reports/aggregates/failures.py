@@ -19,7 +19,7 @@ from kcontroller_reports.aggregates.flags import INVOCATION
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.sites import bug_key, line_sql, own_line_sql, site_sql
 from kcontroller_reports.columns import DETAIL, LAPSED, UNFINISHED, VERDICT
-from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.utils.text import json_or_none
 
 SHOWN_PLUGIN_BUGS = 4
 LIMITS_BY_NAME = {limit.name: limit for limit in LIMITS}

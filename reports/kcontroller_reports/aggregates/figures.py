@@ -6,7 +6,7 @@ from pyspark.sql import DataFrame, GroupedData
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.evaluation.recovery import SKIPPED
-from pytest_kcontroller.model.text import NUMBER
+from pytest_kcontroller.utils.text import NUMBER
 
 #: The minimum number of values for each percentile. With fewer, only the maximum is shown.
 NEEDED_FOR_P50 = 3

@@ -15,7 +15,7 @@ from typing import Any
 from kcontroller_chaos.history.batch_id import batch_id
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.selection import ALL_REASONS
-from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.utils.text import json_or_none
 
 ASSIGNMENT = "assignment"
 #: SQL for what a run row records about the command that started it.

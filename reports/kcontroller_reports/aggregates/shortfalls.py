@@ -21,7 +21,7 @@ from kcontroller_reports.aggregates.history_facts import run_facts
 from kcontroller_reports.aggregates.history_types import Missing
 from kcontroller_reports.aggregates.missing import Command, Part, lacking_runs, latest_commands, part_rows
 from kcontroller_reports.columns import VERDICT, outcome_of
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 from kcontroller_chaos.history.lines import looks_intact, read_lines
 from kcontroller_chaos.history.shard_summary import has_passed
 from kcontroller_chaos.history.upgrade import NewerSchemaError, is_legacy_history, upgrade_document
-from pytest_kcontroller.model.text import json_or_none
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.text import json_or_none
+from pytest_kcontroller.utils.wording import pluralize
 
 
 class RunFiles(NamedTuple):

@@ -18,7 +18,7 @@ from kcontroller_chaos.history.shard_summary import SUFFIX
 from kcontroller_reports.inputs import walk
 from kcontroller_reports.inputs.run_files import read_run
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import file_kinds
+from pytest_kcontroller.utils import file_kinds
 
 DRIVER_LIMIT = 300
 """The driver reads up to this many runs itself, because that is faster than starting Python on the executors."""

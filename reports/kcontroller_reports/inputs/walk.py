@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kcontroller_chaos.history.shard_summary import SUFFIX
-from pytest_kcontroller.model import file_kinds
+from pytest_kcontroller.utils import file_kinds
 
 RUN = "run"
 SUMMARY = "summary"

@@ -24,7 +24,7 @@ from kcontroller_reports.output.shortfall_text import shortfall_labels
 from kcontroller_reports.output.status import banner_outcome, verdicts
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Cell, Table, shown
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 OTHER_LIMITS = "other limits"
 _OUTAGE_LIMIT = "max_longest_outage_s"

@@ -17,7 +17,7 @@ from kcontroller_reports.output.markdown import code_block, table_md
 from kcontroller_reports.output.table import Table, text_table
 from kcontroller_reports.output.templating import render
 from pytest_kcontroller.infra.markdown import escape
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 #: The most causes of exclusion that one comparison lists. comparison.json has all of them.
 SHOWN_EXCLUSIONS = 20

@@ -22,7 +22,7 @@ from matplotlib.backends.backend_svg import FigureCanvasSVG
 from matplotlib.figure import Figure
 
 from kcontroller_chaos.faults import kcontroller_faults
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 logging.getLogger("matplotlib").setLevel(logging.ERROR)  # keep its warnings out of the terminal
 

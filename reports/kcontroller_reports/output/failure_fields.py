@@ -10,7 +10,7 @@ from kcontroller_reports.aggregates.code_lines import expression_of
 from kcontroller_reports.aggregates.history_types import Absence, Gone, Origin, Revision
 from kcontroller_reports.formatting import shorten_words
 from kcontroller_reports.output.history_text import range_text, revision_text
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 _PAST: Final = {
     "other history": "its commit is outside the history of the last tested one",

@@ -6,7 +6,7 @@ from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage
 from kcontroller_reports.formatting import milliseconds, shorten
 from kcontroller_reports.output.table import Cell
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 DEFINITION = (
     "Errors are the failed writes that clients reported, and the requests that a fault rejected or left unanswered. "

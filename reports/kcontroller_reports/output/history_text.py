@@ -19,7 +19,7 @@ from kcontroller_reports.aggregates.history_types import (
 )
 from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
 from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
-from pytest_kcontroller.model.wording import abridge, inflect, pluralize
+from pytest_kcontroller.utils.wording import abridge, inflect, pluralize
 
 TITLES: Final = {"recovery_s": "longest election", "leaderless_partition_s": "time without a leader"}
 RULE: Final = (

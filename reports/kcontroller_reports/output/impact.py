@@ -19,7 +19,7 @@ from kcontroller_reports.output.setup_labels import with_chosen_labels
 from kcontroller_reports.output.summary_tables import NO_END_NOTE
 from kcontroller_reports.output.table import Cell, Table, nonzero, shown
 from kcontroller_reports.output.timeouts import timeout_lines
-from pytest_kcontroller.model.wording import abridge, inflect, pluralize
+from pytest_kcontroller.utils.wording import abridge, inflect, pluralize
 
 SHOWN_FAULTS = 5
 _SHOWN_LINES = 4

@@ -23,7 +23,7 @@ from kcontroller_reports.output.commands import replay_command
 from kcontroller_reports.output.history_text import missing_text
 from kcontroller_reports.output.shortfall_text import shortfall_line
 from kcontroller_reports.tables import PARTS
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 #: The child element of a test case, by verdict. A run that held has none, and a known failure is skipped, like an xfail.
 _ELEMENTS: dict[str, str] = {Outcome.VIOLATED: "failure", Outcome.ENVIRONMENT: "error", Outcome.UNKNOWN: "error"}

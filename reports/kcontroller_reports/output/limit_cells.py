@@ -8,7 +8,7 @@ from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.formatting import rounded_beside, shorten
 from kcontroller_reports.output.table import Cell
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 #: The mark and the CSS class of each result of a limit.
 LIMIT_MARKS = {

@@ -13,7 +13,7 @@ from kcontroller_reports.aggregates.service import Writes
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import with_setup
 from kcontroller_reports.output.table import Cell
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 _LIMIT = "max_records_lost"
 _WORST_FIRST = ("violated", "unknown", "remark", "")

@@ -26,7 +26,7 @@ from kcontroller_reports.output.status import OUTCOME_WORDS, night_outcome
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table
 from pytest_kcontroller.infra.markdown import escape
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 #: GitHub's size limit for the summary of one step.
 LIMIT = 1024 * 1024

@@ -36,7 +36,7 @@ from kcontroller_reports.output.status import (
 )
 from kcontroller_reports.output.summary_tables import Tables
 from kcontroller_reports.output.table import Table
-from pytest_kcontroller.model.wording import inflect, pluralize
+from pytest_kcontroller.utils.wording import inflect, pluralize
 
 #: With the five lines that list the report's files, the summary fills a screen of 30 lines.
 SCREEN_LINES = 25

@@ -14,7 +14,7 @@ from kcontroller_reports.formatting import with_plain_options
 from kcontroller_reports.output.table import Cell, Table, shown
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.plugin_wording import describe_effect
-from pytest_kcontroller.model.wording import pluralize
+from pytest_kcontroller.utils.wording import pluralize
 
 
 def plugin_lines(summary: Summary) -> Table:

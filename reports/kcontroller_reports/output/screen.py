@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from kcontroller_reports.formatting import shorten, shorten_words
 from kcontroller_reports.output.table import Table
-from pytest_kcontroller.model.text import MAX_LENGTH, printable
+from pytest_kcontroller.utils.text import MAX_LENGTH, printable
 
 FAILURES = "failures"
 """The topic that the last line names first."""

@@ -20,7 +20,7 @@ from kcontroller_reports.formatting import (
     shorten_words,
     with_plain_options,
 )
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 _CODE = re.compile("`([^`]+)`")
 

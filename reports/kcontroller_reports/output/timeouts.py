@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from kcontroller_reports.aggregates.groups import grouped
 from kcontroller_reports.aggregates.outages import OutageCoverage
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 DEFAULT_REQUEST_TIMEOUT_S = 30
 DEFAULT_SESSION_TIMEOUT_S = 18

@@ -24,8 +24,8 @@ from kcontroller_reports.spark import task, task_plugins
 from kcontroller_reports.spark.executor_output import Output
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra import timing
-from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.versions import versions
+from pytest_kcontroller.utils.text import safe_repr
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

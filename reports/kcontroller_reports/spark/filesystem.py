@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model import paths
+from pytest_kcontroller.utils import paths
 
 _URL = re.compile(r"(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*)://(?P<authority>[^/]*)(?P<path>.*)", re.DOTALL)
 _WITHOUT_HOST = re.compile(r"\A(file|hdfs|viewfs|s?webhdfs|s3a?|gs|abfss?|wasbs?):/(?!/)", re.IGNORECASE)

@@ -20,7 +20,7 @@ from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.environment import without_conflicts
 from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
 from pytest_kcontroller.infra.supervision.directories import session_directory
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

@@ -11,7 +11,7 @@ from pathlib import Path
 from kcontroller_reports.spark import cluster, jvm
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.jvm.environment import OPTION_VARIABLES, OPTIONS_NOTICE
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.utils.text import printable
 
 START_TIMEOUT = "spark.kcontroller.startTimeoutSeconds"
 DEFAULT_TIMEOUT_S = 300.0

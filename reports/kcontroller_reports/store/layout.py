@@ -22,8 +22,8 @@ from pathlib import PurePosixPath
 
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.file_kinds import is_incidental
-from pytest_kcontroller.model.text import json_or_none
+from pytest_kcontroller.utils.file_kinds import is_incidental
+from pytest_kcontroller.utils.text import json_or_none
 
 FORMAT = 1
 ABANDONED_AFTER = timedelta(days=7)

@@ -22,8 +22,8 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
 from kcontroller_reports.spark import session
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.real import RunStart
+from pytest_kcontroller.utils.text import printable
 from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.jvm

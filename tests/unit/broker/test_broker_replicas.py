@@ -10,8 +10,8 @@ import pytest
 from pytest_kcontroller.broker.metadata import MetadataCache
 from pytest_kcontroller.broker.replicas import PendingIsr, Replica, Replicas
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.runtime.rng import NamedRng
+from pytest_kcontroller.utils.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlteredPartition,

@@ -7,9 +7,9 @@ import pytest
 
 from pytest_kcontroller.model.cluster import Address, Broker, Endpoint, LeaderAndIsr
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
+from pytest_kcontroller.utils.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlterPartitionReassignmentsRequest,

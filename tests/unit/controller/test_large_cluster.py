@@ -15,8 +15,8 @@ from pytest_kcontroller.controller.decide import leader
 from pytest_kcontroller.controller.events.leader_and_isr_response import LeaderAndIsrResponseReceived
 from pytest_kcontroller.controller.machines import replicas, states
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.model.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.utils.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS
 from tests.tools.controller_box import ControllerBox
 from tests.tools.recording_channels import Sent
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.model.variables import INTERNAL, KNOWN, variable_notes
+from pytest_kcontroller.utils.variables import INTERNAL, KNOWN, variable_notes
 
 
 @pytest.mark.parametrize(

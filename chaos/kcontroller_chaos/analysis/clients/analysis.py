@@ -34,7 +34,7 @@ from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import HealthChecked, NodeStatus, ProduceDisturbed
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 class RecordCounts(TypedDict):

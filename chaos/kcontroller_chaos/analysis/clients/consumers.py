@@ -20,7 +20,7 @@ from kcontroller_chaos.analysis.tolerances import STEP_US
 from kcontroller_chaos.history.operations import EXITED, OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 class Consumers:

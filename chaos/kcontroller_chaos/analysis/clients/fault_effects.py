@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple, TypedDict
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import ProduceDisturbed
-from pytest_kcontroller.model.text import printable, without_numbers
+from pytest_kcontroller.utils.text import printable, without_numbers
 
 BASELINE_WRITES = 200
 MAX_ERRORS = 5

@@ -20,7 +20,7 @@ from kcontroller_chaos.analysis.clients.topic import Sent, Topic
 from kcontroller_chaos.analysis.intervals import FOREVER
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 
 @dataclass(slots=True, eq=False)

@@ -15,7 +15,7 @@ from kcontroller_chaos.analysis.clients.tally import Tally
 from kcontroller_chaos.analysis.clients.terms import RESTART_DURING_FAILOVER
 from kcontroller_chaos.history.read import Event
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.wording import inflect, pluralize
+from pytest_kcontroller.utils.wording import inflect, pluralize
 from pytest_kcontroller.wire.errors import ErrorCode
 
 _NO_RESPONSE = (ErrorCode.NETWORK_EXCEPTION.name, ErrorCode.BROKER_NOT_AVAILABLE.name, ErrorCode.REQUEST_TIMED_OUT.name)

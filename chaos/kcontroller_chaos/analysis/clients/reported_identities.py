@@ -30,7 +30,7 @@ from typing import Any, cast
 from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
 from kcontroller_chaos.analysis.clients.topic import Topic
 from pytest_kcontroller.cluster.records import ConsumedRecord
-from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.utils.text import safe_repr
 
 MAX_SAMPLES = 3
 """How many keys, values and headers of the log are tried in place of those that a report lacks."""

@@ -8,7 +8,7 @@ from typing import Any
 from kcontroller_chaos.analysis.clients.values import with_base64
 from kcontroller_chaos.checking import Outcome, Verdict
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 @dataclass(slots=True)

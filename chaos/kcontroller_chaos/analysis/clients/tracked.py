@@ -27,7 +27,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 NOTHING_LOST = "nothing-lost"
 NO_DUPLICATES = "no-duplicates"

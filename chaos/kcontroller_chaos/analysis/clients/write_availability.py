@@ -25,7 +25,7 @@ from kcontroller_chaos.analysis.tolerances import CLIENT_IDLE_INTERVALS, MAX_SIL
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted, WorkloadStopping
-from pytest_kcontroller.model.wording import abridge
+from pytest_kcontroller.utils.wording import abridge
 
 
 @dataclass(frozen=True, slots=True)

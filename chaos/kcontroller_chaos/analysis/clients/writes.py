@@ -11,8 +11,8 @@ from typing import Any
 from kcontroller_chaos.history.operations import FAIL, FOLLOWS, INFO, INVOKE, OK, OVERLAPS, READ, WRITE, Operation
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted
-from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.model.wording import inflect
+from pytest_kcontroller.utils.text import printable
+from pytest_kcontroller.utils.wording import inflect
 
 SKIP_UNREAD_NODES = "skip_unread_nodes"
 """The key of a `command` workload. Runs before schema 20 do not record it, and skipped such nodes."""

@@ -28,7 +28,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import WIPE
 from kcontroller_chaos.history.typed import ZkTxnLine
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 from pytest_kcontroller.zookeeper import znodes
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,

@@ -25,7 +25,7 @@ from kcontroller_chaos.effects import Exit, SessionEnd
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.typed import ProgramSaidLine
 from pytest_kcontroller.model.history import ProcessExited, ProgramEnded, ProgramSaid
-from pytest_kcontroller.model.text import int_or_none, printable
+from pytest_kcontroller.utils.text import int_or_none, printable
 
 
 @dataclass(slots=True, kw_only=True, eq=False)

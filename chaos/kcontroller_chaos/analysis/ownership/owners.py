@@ -23,7 +23,7 @@ from kcontroller_chaos.analysis.ownership.znodes import (
 )
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 
 
 @dataclass(slots=True, kw_only=True, eq=False)

@@ -24,7 +24,7 @@ from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.model.cluster import LEADER_DURING_DELETE, NO_LEADER, UNKNOWN_EPOCH, TopicPartition
 from pytest_kcontroller.model.history import NodeStarted
-from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
+from pytest_kcontroller.utils.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.api_names import api_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey

@@ -20,7 +20,7 @@ from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import NodeStopping, ZkState
 from pytest_kcontroller.model.kafka_config import LOG_FLUSH_INTERVAL_MESSAGES, LOG_FLUSH_INTERVAL_MS, MAX_LONG
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 
 NOTIFICATION_US = 50_000
 """The time in which a healthy broker reads a changed config."""

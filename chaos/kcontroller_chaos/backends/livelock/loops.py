@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 from kcontroller_chaos.audit.exchanges import Connection, Exchange, Stage, node_of
 from kcontroller_chaos.feed import Event
 from pytest_kcontroller.model.history import ZkState
-from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.scheduler import SAMPLE_INTERVAL, SimHandle, await_chain
 from pytest_kcontroller.sim.world import World
+from pytest_kcontroller.utils.text import int_or_none
 from pytest_kcontroller.wire.api_names import api_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ApiKey

@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.utils.suggestions import nearest
 
 _IDENTITY = re.compile(r"value|key|(header|json):.+")
 _TYPES: Mapping[str, type] = {

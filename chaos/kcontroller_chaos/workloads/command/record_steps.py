@@ -9,7 +9,7 @@ from typing import Any
 from kcontroller_chaos.analysis.clients.values import BASE64, as_data, as_text
 from kcontroller_chaos.history.operations import CONSUME, FAIL, INFO, OK
 from pytest_kcontroller.cluster.records import ACKS_ALL
-from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.utils.text import int_or_none
 
 
 def record_fields(

@@ -12,8 +12,8 @@ from pytest_kcontroller.cluster.hosts.docker.conftests import locations
 from pytest_kcontroller.cluster.hosts.docker.layout import MAX_LINK_MOUNTS, Layout
 from pytest_kcontroller.cluster.hosts.docker.missed_changes import MissedChanges
 from pytest_kcontroller.cluster.hosts.docker.mounts import Mode
-from pytest_kcontroller.model.wording import pluralize
 from pytest_kcontroller.plugin.importing import current_directory, root
+from pytest_kcontroller.utils.wording import pluralize
 
 _OPTIONS = f"--node-requirements (pytest: --kc-node-requirements) or ${contents.REQUIREMENTS_VARIABLE}"
 _SETTINGS = f"kc_node_requirements in pytest's configuration, or pass it with {_OPTIONS}"

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.text import MAX_LENGTH
+from pytest_kcontroller.utils.text import MAX_LENGTH
 
 pytestmark = [pytest.mark.slow, pytest.mark.simulated]
 

@@ -154,7 +154,7 @@ def record(fields: Mapping[str, Shape], *, closed: bool = False) -> Shape:
 
     def content(value: Mapping[str, Any]) -> Problem | None:
         if closed and (unknown := [name for name in value if name not in fields]):
-            from pytest_kcontroller.model.suggestions import nearest  # too slow for the start of pytest
+            from pytest_kcontroller.utils.suggestions import nearest  # too slow for the start of pytest
 
             return Problem("is an unknown key", f".{unknown[0]}", nearest(unknown[0], fields))
         for name, types, nested, shape in checks:

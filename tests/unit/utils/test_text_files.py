@@ -10,8 +10,8 @@ from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller.cli.catalogues.view_file import load_view
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.campaigns.items import is_campaign
-from pytest_kcontroller.model.text_files import MAX_BYTES, decode, parse_json, parse_toml, read_text
 from pytest_kcontroller.node.settings import NodeSettings
+from pytest_kcontroller.utils.text_files import MAX_BYTES, decode, parse_json, parse_toml, read_text
 
 SAVED_AS = {
     "utf-8": lambda text: text.encode(),

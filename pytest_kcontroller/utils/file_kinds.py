@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import to_text
+from pytest_kcontroller.utils.text_files import to_text
 
 _HEAD_BYTES = 4096
 _INCIDENTAL = re.compile(

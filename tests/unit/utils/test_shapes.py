@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import pytest
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.shapes import ANY, INTEGER, OBJECT, integer, record, shape_of
+from pytest_kcontroller.utils.shapes import ANY, INTEGER, OBJECT, integer, record, shape_of
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.java_properties import parse_properties
+from pytest_kcontroller.utils.java_properties import parse_properties
 
 
 def test_parses_the_syntax_of_properties():

@@ -7,7 +7,7 @@ from dataclasses import FrozenInstanceError, dataclass, field
 import pytest
 
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, make_state
-from pytest_kcontroller.model.values import fast_constructor
+from pytest_kcontroller.utils.values import fast_constructor
 from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.messages import StopReplicaPartitionState
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pytest_kcontroller.model.text import format_value, printable, printable_lines, safe_repr
+from pytest_kcontroller.utils.text import format_value, printable, printable_lines, safe_repr
 
 
 @pytest.mark.parametrize(

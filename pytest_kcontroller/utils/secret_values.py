@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from itertools import pairwise
 
-from pytest_kcontroller.model.secret_references import REFERENCE
+from pytest_kcontroller.utils.secret_references import REFERENCE
 
 HIDDEN = "..."
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pytest_kcontroller.model.wording import abridge, pluralize
+from pytest_kcontroller.utils.wording import abridge, pluralize
 
 
 def test_only_one_is_singular() -> None:

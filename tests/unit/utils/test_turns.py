@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 import pytest
 
-from pytest_kcontroller.model.turns import Chunks, Yielder
+from pytest_kcontroller.utils.turns import Chunks, Yielder
 
 
 def turns_of(work: Callable[[], Awaitable[object]]) -> int:

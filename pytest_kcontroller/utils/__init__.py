@@ -1,0 +1,1 @@
+"""Helpers for text, files and users' values, which know nothing of Kafka."""
