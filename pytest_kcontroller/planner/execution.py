@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterator
 
-from kcontroller_chaos.campaign.layout import Layout
+from kcontroller_chaos.layouts.layout import Layout
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.planner.figures import changes_of
 from pytest_kcontroller.planner.live_brokers import LiveBrokers, find_in_sync, name_brokers

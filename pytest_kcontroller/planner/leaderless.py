@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kcontroller_chaos.campaign.layout import Layout
+from kcontroller_chaos.layouts.layout import Layout
 from pytest_kcontroller.planner.figures import Change, changes_of
 from pytest_kcontroller.planner.live_brokers import LiveBrokers, name_brokers
 from pytest_kcontroller.plugin.rebalancing import Topics

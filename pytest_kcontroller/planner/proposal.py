@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kcontroller_chaos.campaign.layout import Layout
+from kcontroller_chaos.layouts.layout import Layout
 from pytest_kcontroller.planner.live_brokers import LiveBrokers
 from pytest_kcontroller.planner.own_rule import PlanVerdict
 from pytest_kcontroller.planner.progress import Progress

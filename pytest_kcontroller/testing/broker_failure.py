@@ -8,7 +8,7 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from itertools import cycle
 
-from kcontroller_chaos.campaign.layout import Layout
+from kcontroller_chaos.layouts.layout import Layout
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.batch_cluster import BatchCluster

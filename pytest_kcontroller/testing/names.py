@@ -73,7 +73,7 @@ class Names:
             return names
         if not isinstance(layout, str | PathLike):
             raise UsageError(f"{layout!r} is not a path", where=where("layout_file"))
-        from kcontroller_chaos.campaign.layout import read_layout
+        from kcontroller_chaos.layouts.layout import read_layout
 
         cluster = read_layout(Path(layout))
         return names + cls(Pool.of(cluster.brokers), topics=Pool.of(cluster.topics))

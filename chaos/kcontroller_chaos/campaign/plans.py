@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.admin import ExecutePlan
-from kcontroller_chaos.campaign.listing import read_pasted
-from kcontroller_chaos.campaign.reassignment_json import PROPOSED, parse_reassignment
+from kcontroller_chaos.layouts.listing import read_pasted
+from kcontroller_chaos.layouts.reassignment_json import PROPOSED, parse_reassignment
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils import file_kinds

@@ -177,7 +177,7 @@ def _split(texts: list[str]) -> list[str]:
 
 def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingCluster | None]:
     """Returns the user's names, and the cluster for a strategy's series. Reads each file once, as it can be a pipe."""
-    from kcontroller_chaos.campaign.layout import read_layout
+    from kcontroller_chaos.layouts.layout import read_layout
     from pytest_kcontroller.cli.placement.brokers import parse_racks
     from pytest_kcontroller.cli.placement.cluster_input import live_brokers
     from pytest_kcontroller.testing.layout_series import ExistingCluster

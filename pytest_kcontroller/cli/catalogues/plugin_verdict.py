@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.campaign.layout import read_layout
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
+from kcontroller_chaos.layouts.layout import read_layout
 from kcontroller_chaos.search import RunSpec, describe
 from pytest_kcontroller.cli.catalogues.series_table import series_lines
 from pytest_kcontroller.cli.output.screen import Screen

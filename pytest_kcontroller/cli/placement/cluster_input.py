@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from kcontroller_chaos.campaign.layout import Layout, read_layout
+from kcontroller_chaos.layouts.layout import Layout, read_layout
 from pytest_kcontroller.cli.placement.brokers import Racks, combine_brokers, parse_racks
 from pytest_kcontroller.cli.placement.log_dirs import read_log_dirs
 from pytest_kcontroller.errors import UsageError

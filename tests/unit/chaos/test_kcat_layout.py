@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.campaign.layout import read_layout
+from kcontroller_chaos.layouts.layout import read_layout
 from pytest_kcontroller.errors import UsageError
 
 CAPTURED = Path(__file__).parents[2] / "data/layouts/kcat"

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.campaign import load_campaign
-from kcontroller_chaos.campaign.layout import Layout, read_layout
 from kcontroller_chaos.campaign.plans import read_plan
 from kcontroller_chaos.campaign.specs import TopicSpec
+from kcontroller_chaos.layouts.layout import Layout, read_layout
 from kcontroller_chaos.search import RunSpec
 from pytest_kcontroller.errors import UsageError
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.campaign.layout import Layout
+from kcontroller_chaos.layouts.layout import Layout
 from kcontroller_chaos.search import RunSpec
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled

@@ -7,8 +7,8 @@ import re
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.campaign.describe_output import LEADERS, OFFLINE, SHRUNK
-from kcontroller_chaos.campaign.listing import ListedPartition, Listing, TopicHeader
+from kcontroller_chaos.layouts.describe_output import LEADERS, OFFLINE, SHRUNK
+from kcontroller_chaos.layouts.listing import ListedPartition, Listing, TopicHeader
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils.text import short_repr
 from pytest_kcontroller.utils.text_files import parse_json

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from kcontroller_chaos.campaign.listing import ListedPartition, Listing, TopicHeader, observers_error
+from kcontroller_chaos.layouts.listing import ListedPartition, Listing, TopicHeader, observers_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.utils.text import short_repr

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kcontroller_chaos.campaign.layout import Layout
+from kcontroller_chaos.layouts.layout import Layout
 from pytest_kcontroller.model.topic_config import NO_EFFECT, TOPIC_KEYS, find_invalid_topic_config
 from pytest_kcontroller.utils.wording import abridge
 

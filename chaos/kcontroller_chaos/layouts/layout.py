@@ -10,8 +10,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
 
-from kcontroller_chaos.campaign import kcat_output
-from kcontroller_chaos.campaign.describe_output import (
+from kcontroller_chaos.layouts import kcat_output
+from kcontroller_chaos.layouts.describe_output import (
     DELETIONS,
     LEADERS,
     OFFLINE,
@@ -19,8 +19,8 @@ from kcontroller_chaos.campaign.describe_output import (
     SHRUNK,
     parse_describe,
 )
-from kcontroller_chaos.campaign.listing import Listing, read_pasted
-from kcontroller_chaos.campaign.reassignment_json import CURRENT, LOG_DIRS, OBJECT, parse_reassignment
+from kcontroller_chaos.layouts.listing import Listing, read_pasted
+from kcontroller_chaos.layouts.reassignment_json import CURRENT, LOG_DIRS, OBJECT, parse_reassignment
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils import file_kinds
 

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.campaign.listing import ListedPartition, Listing, observers_error
+from kcontroller_chaos.layouts.listing import ListedPartition, Listing, observers_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils.text import short_repr
 from pytest_kcontroller.utils.text_files import parse_json
