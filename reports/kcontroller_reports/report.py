@@ -18,9 +18,9 @@ from pyspark.sql import DataFrame, SparkSession
 from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_reports.aggregates.collect import summarize
 from kcontroller_reports.aggregates.failures import with_cause
+from kcontroller_reports.aggregates.history.shortfalls import Shortfall, find_shortfalls
 from kcontroller_reports.aggregates.listing import Examples, all_remarks, all_runs, with_messages
 from kcontroller_reports.aggregates.run import Run
-from kcontroller_reports.aggregates.shortfalls import Shortfall, find_shortfalls
 from kcontroller_reports.aggregates.summary import SHOWN_REMARKS, StoreCounts, Summary
 from kcontroller_reports.destination import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES, check_output, local_file, replacing
 from kcontroller_reports.inputs.read import Sources, read_rows, reading_errors

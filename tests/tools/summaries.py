@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import Origin
+from kcontroller_reports.aggregates.history.values import Origin
 from kcontroller_reports.aggregates.listing import Examples
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import FACTS, SHOWN_FAILURES, Seeds, Summary

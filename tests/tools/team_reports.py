@@ -13,9 +13,9 @@ from functools import cache
 
 from kcontroller_chaos.search.batch_plan import batch_plans
 from kcontroller_chaos.search.spec import RunSpec
-from kcontroller_reports.aggregates.groups import Group
-from kcontroller_reports.aggregates.origins import history_by_site
-from kcontroller_reports.aggregates.revisions import Revisions
+from kcontroller_reports.aggregates.history.groups import Group
+from kcontroller_reports.aggregates.history.origins import history_by_site
+from kcontroller_reports.aggregates.history.revisions import Revisions
 from tests.tools.team_nights import FORMATTED, SITES, Team
 
 INVARIANTS = sorted({site[0] for site in SITES})

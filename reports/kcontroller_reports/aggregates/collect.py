@@ -18,18 +18,18 @@ from kcontroller_reports.aggregates.coverage import coverage_matrix
 from kcontroller_reports.aggregates.current import current_campaigns, has_several_campaigns
 from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME, Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
-from kcontroller_reports.aggregates.groups import grouped
-from kcontroller_reports.aggregates.history import build_history
-from kcontroller_reports.aggregates.history_types import GroupedHistory, History, Origin
+from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.history.origins import Owners
+from kcontroller_reports.aggregates.history.query import build_history
+from kcontroller_reports.aggregates.history.stored_failures import example_runs
+from kcontroller_reports.aggregates.history.values import GroupedHistory, History, Origin
 from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
-from kcontroller_reports.aggregates.origins import Owners
 from kcontroller_reports.aggregates.outages import summarize_outages
 from kcontroller_reports.aggregates.plugin_calls import sum_plugin_calls
 from kcontroller_reports.aggregates.records import sum_records
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.service import Service, summarize_service
-from kcontroller_reports.aggregates.stored_failures import example_runs
 from kcontroller_reports.aggregates.summary import (
     SHOWN_FAILURES,
     CampaignFigures,

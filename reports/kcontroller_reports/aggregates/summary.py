@@ -14,7 +14,7 @@ from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.coverage import Coverage
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import History
+from kcontroller_reports.aggregates.history.values import History
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import Outages
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls

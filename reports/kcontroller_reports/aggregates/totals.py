@@ -10,7 +10,7 @@ from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.campaigns import Part, PartCount, campaign_rows
 from kcontroller_reports.aggregates.figures import aggregate
-from kcontroller_reports.aggregates.missing import PLANNED, may_lack_runs
+from kcontroller_reports.aggregates.history.missing import PLANNED, may_lack_runs
 from kcontroller_reports.aggregates.service import HAS_SERVICE_FIGURES
 from kcontroller_reports.aggregates.summary import DIFFERENCES, FACTS, Seeds, Setup, Summary
 from kcontroller_reports.columns import SETTINGS, outcome_of

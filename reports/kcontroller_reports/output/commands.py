@@ -12,7 +12,7 @@ from kcontroller_chaos.runner.provenance import tracked_path
 from kcontroller_reports.aggregates.campaigns import Part
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.flags import ASSIGNMENT, Flags, passed_flags
-from kcontroller_reports.aggregates.history_types import Retest
+from kcontroller_reports.aggregates.history.values import Retest
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller import shell

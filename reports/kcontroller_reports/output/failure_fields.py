@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final
 
-from kcontroller_reports.aggregates.code_lines import expression_of
-from kcontroller_reports.aggregates.history_types import Absence, Gone, Origin, Revision
+from kcontroller_reports.aggregates.history.code_lines import expression_of
+from kcontroller_reports.aggregates.history.values import Absence, Gone, Origin, Revision
 from kcontroller_reports.formatting import shorten_words
 from kcontroller_reports.output.history_text import range_text, revision_text
 from pytest_kcontroller.utils.wording import pluralize

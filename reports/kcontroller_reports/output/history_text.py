@@ -7,8 +7,9 @@ from dataclasses import replace
 from itertools import repeat
 from typing import Final
 
-from kcontroller_reports.aggregates.groups import grouped
-from kcontroller_reports.aggregates.history_types import (
+from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.history.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
+from kcontroller_reports.aggregates.history.values import (
     CommitRange,
     History,
     Missing,
@@ -17,7 +18,6 @@ from kcontroller_reports.aggregates.history_types import (
     Origin,
     Retest,
 )
-from kcontroller_reports.aggregates.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
 from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
 from pytest_kcontroller.utils.wording import abridge, inflect, pluralize
 

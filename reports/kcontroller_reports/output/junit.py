@@ -15,9 +15,9 @@ from typing import IO
 from xml.etree import ElementTree
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.history_types import Missing
+from kcontroller_reports.aggregates.history.shortfalls import Shortfall
+from kcontroller_reports.aggregates.history.values import Missing
 from kcontroller_reports.aggregates.run import Run
-from kcontroller_reports.aggregates.shortfalls import Shortfall
 from kcontroller_reports.aggregates.summary import Setup
 from kcontroller_reports.output.commands import replay_command
 from kcontroller_reports.output.history_text import missing_text

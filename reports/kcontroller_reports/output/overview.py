@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 from itertools import chain
 
 from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
-from kcontroller_reports.aggregates.groups import grouped
+from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.aggregates.plugin_calls import added_calls
-from kcontroller_reports.aggregates.shortfalls import Shortfall
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import seconds, shorten, with_plain_options
 from kcontroller_reports.output.campaign_table import OTHER_LIMITS, Campaigns, build_campaigns

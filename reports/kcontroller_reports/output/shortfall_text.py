@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from kcontroller_reports.aggregates.shortfalls import Shortfall
+from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.output.history_text import missing_text
 
 _LABELS = {

@@ -6,7 +6,7 @@ import math
 
 from matplotlib.ticker import MaxNLocator
 
-from kcontroller_reports.aggregates.trends import MIN_SEEDS, Trend
+from kcontroller_reports.aggregates.history.trends import MIN_SEEDS, Trend
 from kcontroller_reports.formatting import shorten, with_plain_options
 from kcontroller_reports.output.drawing import LINE, PAGE, SOFT, TEXT, VIOLATED, figure, kind_colour, svg
 from kcontroller_reports.output.history_text import TITLES

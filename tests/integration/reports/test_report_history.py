@@ -15,8 +15,9 @@ from kcontroller_chaos.evaluation.fallback import EXCUSED
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage, coverage_matrix
 from kcontroller_reports.aggregates.failures import SHOWN_PLUGIN_BUGS, failure_rows, with_cause
-from kcontroller_reports.aggregates.history import MAX_FLAKY, build_history
-from kcontroller_reports.aggregates.history_types import Absence, History, Occurrence, Origin
+from kcontroller_reports.aggregates.history.query import MAX_FLAKY, build_history
+from kcontroller_reports.aggregates.history.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
+from kcontroller_reports.aggregates.history.values import Absence, History, Occurrence, Origin
 from kcontroller_reports.aggregates.records import Records, sum_records
 from kcontroller_reports.aggregates.sites import (
     exception_text,
@@ -27,7 +28,6 @@ from kcontroller_reports.aggregates.sites import (
     site_sql,
     trace_sql,
 )
-from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import SETUP
 from kcontroller_reports.tables import with_run_columns
 from tests.tools.team_nights import Team

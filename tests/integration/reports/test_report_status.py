@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from kcontroller_reports.aggregates.shortfalls import find_shortfalls
+from kcontroller_reports.aggregates.history.shortfalls import find_shortfalls
 from kcontroller_reports.inputs.read import find_sources, read_rows
 from kcontroller_reports.report import check_output, write_report
 from kcontroller_reports.spark.filesystem import Location

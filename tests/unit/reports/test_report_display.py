@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from kcontroller_reports.aggregates.history_types import Absence, CommitRange, Gone, GroupedHistory, History, Revision
+from kcontroller_reports.aggregates.history.values import Absence, CommitRange, Gone, GroupedHistory, History, Revision
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import FaultOutage, Outages
 from kcontroller_reports.aggregates.summary import Setup

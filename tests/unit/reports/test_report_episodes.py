@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kcontroller_reports.aggregates.groups import Group
-from kcontroller_reports.aggregates.history_types import Gone, Origin
-from kcontroller_reports.aggregates.nights import nights_of
-from kcontroller_reports.aggregates.origins import history_by_site
-from kcontroller_reports.aggregates.revisions import Revisions
+from kcontroller_reports.aggregates.history.groups import Group
+from kcontroller_reports.aggregates.history.nights import nights_of
+from kcontroller_reports.aggregates.history.origins import history_by_site
+from kcontroller_reports.aggregates.history.revisions import Revisions
+from kcontroller_reports.aggregates.history.values import Gone, Origin
 from kcontroller_reports.output.failure_fields import gone_fields
 from kcontroller_reports.output.history_text import retest_text
 from tests.tools.summaries import origin_text

@@ -10,8 +10,8 @@ import pytest
 
 from kcontroller_chaos.campaign.seeds import format_seeds, parse_seeds
 from kcontroller_chaos.search.batch_plan import shares
-from kcontroller_reports.aggregates.history_types import History
-from kcontroller_reports.aggregates.missing import BATCH_US, Part, missing_runs
+from kcontroller_reports.aggregates.history.missing import BATCH_US, Part, missing_runs
+from kcontroller_reports.aggregates.history.values import History
 from kcontroller_reports.output.history_text import missing_lines
 from kcontroller_reports.output.junit import write_junit
 

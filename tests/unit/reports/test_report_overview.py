@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from kcontroller_reports.aggregates.failures import Consequence, Failure, PluginBug
-from kcontroller_reports.aggregates.history_types import (
+from kcontroller_reports.aggregates.history.values import (
     Absence,
     Gone,
     GroupedHistory,

@@ -12,7 +12,7 @@ import pytest
 
 from kcontroller_chaos.comparison.result import FigureComparison
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import History, Night
+from kcontroller_reports.aggregates.history.values import History, Night
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.output.comparisons import pairs_svg
 from kcontroller_reports.output.drawing import NODE_COLOURS, FaultStyles, NodeColours, with_unique_ids

@@ -10,9 +10,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from kcontroller_reports.aggregates.history_types import History, Night
-from kcontroller_reports.aggregates.missing import BATCH_US, Part, missing_runs
-from kcontroller_reports.aggregates.shortfalls import Alike, Shortfall, shortfalls
+from kcontroller_reports.aggregates.history.missing import BATCH_US, Part, missing_runs
+from kcontroller_reports.aggregates.history.shortfalls import Alike, Shortfall, shortfalls
+from kcontroller_reports.aggregates.history.values import History, Night
 from kcontroller_reports.aggregates.summary import StoreCounts
 from kcontroller_reports.output.junit import write_junit
 from kcontroller_reports.output.overview import build_overview, overview_text

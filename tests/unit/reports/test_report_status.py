@@ -8,7 +8,7 @@ import pytest
 
 from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.failures import Failure
-from kcontroller_reports.aggregates.history_types import (
+from kcontroller_reports.aggregates.history.values import (
     Absence,
     Gone,
     GroupedHistory,

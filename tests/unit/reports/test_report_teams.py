@@ -11,8 +11,8 @@ from kcontroller_chaos.history import former
 from kcontroller_chaos.search.batch_plan import batch_plans
 from kcontroller_chaos.search.spec import RunSpec
 from kcontroller_reports.aggregates.flags import passed_flags
-from kcontroller_reports.aggregates.origins import history_by_site
-from kcontroller_reports.aggregates.revisions import Revisions
+from kcontroller_reports.aggregates.history.origins import history_by_site
+from kcontroller_reports.aggregates.history.revisions import Revisions
 from kcontroller_reports.formatting import with_plain_options
 from kcontroller_reports.output.status import failure_title
 from tests.tools.summaries import origin_text

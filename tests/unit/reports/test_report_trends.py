@@ -12,8 +12,7 @@ from markupsafe import Markup
 
 from kcontroller_chaos.evaluation.cluster_states import STATES
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage
-from kcontroller_reports.aggregates.history_types import Absence, Flaky, History, Origin, Revision
-from kcontroller_reports.aggregates.trends import (
+from kcontroller_reports.aggregates.history.trends import (
     MIN_SEEDS,
     Baseline,
     Change,
@@ -24,6 +23,7 @@ from kcontroller_reports.aggregates.trends import (
     _levels,
     p_higher,
 )
+from kcontroller_reports.aggregates.history.values import Absence, Flaky, History, Origin, Revision
 from kcontroller_reports.output.history import SHOWN_TRENDS, coverage_table
 from kcontroller_reports.output.history_text import RULE, history_lines, origin_label
 from kcontroller_reports.output.overview import build_overview

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kcontroller_reports.aggregates.ancestry import Ancestry
-from kcontroller_reports.aggregates.groups import Group
-from kcontroller_reports.aggregates.history_types import Absence, Revision, State
+from kcontroller_reports.aggregates.history.ancestry import Ancestry
+from kcontroller_reports.aggregates.history.groups import Group
+from kcontroller_reports.aggregates.history.values import Absence, Revision, State
 
 _Seed = tuple[str, int]
 

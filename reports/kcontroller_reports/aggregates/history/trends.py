@@ -13,7 +13,7 @@ from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.ancestry import Ancestry
+from kcontroller_reports.aggregates.history.ancestry import Ancestry
 
 #: The limits of a report: trends, the latest revisions of each, and the seeds of a revision that are tested.
 MAX_TRENDS = 40

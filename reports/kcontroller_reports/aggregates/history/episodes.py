@@ -12,8 +12,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from kcontroller_reports.aggregates.groups import Seed, Source
-from kcontroller_reports.aggregates.history_types import Absence, Revision, State
+from kcontroller_reports.aggregates.history.groups import Seed, Source
+from kcontroller_reports.aggregates.history.values import Absence, Revision, State
 
 ALPHA: Final = 0.01
 

@@ -8,14 +8,14 @@ from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.groups import Group
-from kcontroller_reports.aggregates.history_facts import ancestor_rows, group_rows, run_facts
-from kcontroller_reports.aggregates.history_types import Flaky, History
-from kcontroller_reports.aggregates.missing import Part, missing_runs, part_rows
-from kcontroller_reports.aggregates.nights import nights_of
-from kcontroller_reports.aggregates.origins import Owners, history_by_site, owners_of
-from kcontroller_reports.aggregates.revisions import Revisions
-from kcontroller_reports.aggregates.trends import MAX_TRENDS, trend_of, trend_rows
+from kcontroller_reports.aggregates.history.facts import ancestor_rows, group_rows, run_facts
+from kcontroller_reports.aggregates.history.groups import Group
+from kcontroller_reports.aggregates.history.missing import Part, missing_runs, part_rows
+from kcontroller_reports.aggregates.history.nights import nights_of
+from kcontroller_reports.aggregates.history.origins import Owners, history_by_site, owners_of
+from kcontroller_reports.aggregates.history.revisions import Revisions
+from kcontroller_reports.aggregates.history.trends import MAX_TRENDS, trend_of, trend_rows
+from kcontroller_reports.aggregates.history.values import Flaky, History
 from kcontroller_reports.spark.cluster import is_local
 
 MAX_FLAKY = 50

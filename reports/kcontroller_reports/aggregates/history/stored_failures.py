@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.failures import with_cause
-from kcontroller_reports.aggregates.history_types import OpenFailure
+from kcontroller_reports.aggregates.history.values import OpenFailure
 from kcontroller_reports.schemas import RUN_ROWS
 from kcontroller_reports.tables import with_run_columns
 

@@ -8,12 +8,12 @@ from functools import partial
 from pathlib import PurePath
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.configurations import by_configuration
-from kcontroller_reports.aggregates.groups import Group, grouped, is_shared_name
-from kcontroller_reports.aggregates.history_types import GroupedHistory
-from kcontroller_reports.aggregates.lineage import Lineage
-from kcontroller_reports.aggregates.revisions import Revisions
-from kcontroller_reports.aggregates.spellings import with_canonical_lines
+from kcontroller_reports.aggregates.history.configurations import by_configuration
+from kcontroller_reports.aggregates.history.groups import Group, grouped, is_shared_name
+from kcontroller_reports.aggregates.history.lineage import Lineage
+from kcontroller_reports.aggregates.history.revisions import Revisions
+from kcontroller_reports.aggregates.history.spellings import with_canonical_lines
+from kcontroller_reports.aggregates.history.values import GroupedHistory
 
 MAX_GONE = 50
 Owners = Mapping[tuple[str, str | None], str]

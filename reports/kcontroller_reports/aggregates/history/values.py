@@ -8,8 +8,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
+from kcontroller_reports.aggregates.history.trends import Trend
 from kcontroller_reports.aggregates.sites import bug_key
-from kcontroller_reports.aggregates.trends import Trend
 
 State = Literal["first seen", "new", "still failing", "back again", "flaky", "fixed", "not seen", "past"]
 """`first seen`: no earlier run could have shown the failure. `not seen`: absent since, but no fix is proven."""

@@ -7,10 +7,12 @@ from dataclasses import replace
 from typing import Literal
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.edits import EditedEpisode, edited_episode
-from kcontroller_reports.aggregates.episodes import Episode, Evidence, episodes_of, seed_numbers, state_of
-from kcontroller_reports.aggregates.groups import FailureKey, Group, Seed, grouped, last_url
-from kcontroller_reports.aggregates.history_types import (
+from kcontroller_reports.aggregates.history.edits import EditedEpisode, edited_episode
+from kcontroller_reports.aggregates.history.episodes import Episode, Evidence, episodes_of, seed_numbers, state_of
+from kcontroller_reports.aggregates.history.groups import FailureKey, Group, Seed, grouped, last_url
+from kcontroller_reports.aggregates.history.revisions import Revisions
+from kcontroller_reports.aggregates.history.spellings import is_same_source
+from kcontroller_reports.aggregates.history.values import (
     Absence,
     Gone,
     Occurrence,
@@ -19,9 +21,7 @@ from kcontroller_reports.aggregates.history_types import (
     Retest,
     Revision,
 )
-from kcontroller_reports.aggregates.revisions import Revisions
 from kcontroller_reports.aggregates.sites import parse_site
-from kcontroller_reports.aggregates.spellings import is_same_source
 
 MAX_SEEDS = 20
 
