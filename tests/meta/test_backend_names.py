@@ -32,7 +32,7 @@ OTHER_MEANINGS = {
         "pytest_kcontroller/broker/refusals.py",
         "kafka",
     ): "the remedy in a message of a node, which cannot import the registry",
-    ("chaos/kcontroller_chaos/analysis/clients/applications.py", "kafka"): "that remedy, in a stored history",
+    ("chaos/kcontroller_chaos/analysis/clients/records/commands.py", "kafka"): "that remedy, in a stored history",
     ("pytest_kcontroller/runtime/platforms.py", "sim"): "the remedy on other systems, below the registry's layer",
     ("pytest_kcontroller/infra/jvm/downloads.py", "kafka"): "a directory",
     ("pytest_kcontroller/fixtures/definitions/common.py", "process"): "the package extra",

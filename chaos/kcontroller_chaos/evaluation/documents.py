@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any, Literal, NotRequired, TypedDict, cast
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
-from kcontroller_chaos.analysis.clients.availability import ClientSpan
-from kcontroller_chaos.analysis.clients.fault_effects import ClientEffect
-from kcontroller_chaos.analysis.clients.outages import OutageSummary
+from kcontroller_chaos.analysis.clients.records.availability import ClientSpan
+from kcontroller_chaos.analysis.clients.records.fault_effects import ClientEffect
+from kcontroller_chaos.analysis.clients.records.outages import OutageSummary
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.analysis.server_faults import ServerReach
 from kcontroller_chaos.checking import InvariantEntry, Outcome

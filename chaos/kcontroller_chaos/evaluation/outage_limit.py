@@ -7,10 +7,10 @@ from operator import attrgetter
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse
-from kcontroller_chaos.analysis.clients.applications import applications
-from kcontroller_chaos.analysis.clients.gaps import Gap, Outage
-from kcontroller_chaos.analysis.clients.outages import PartitionOutages
-from kcontroller_chaos.analysis.clients.timeouts import session_timeout_s
+from kcontroller_chaos.analysis.clients.records.commands import applications
+from kcontroller_chaos.analysis.clients.records.gaps import Gap, Outage
+from kcontroller_chaos.analysis.clients.records.outages import PartitionOutages
+from kcontroller_chaos.analysis.clients.records.timeouts import session_timeout_s
 from kcontroller_chaos.analysis.health.stalls import unstalled
 from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.ownership.znodes import has_ended

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from kcontroller_chaos.analysis.clients.exited_consumers import exited_consumer
-from kcontroller_chaos.analysis.clients.rejoining import aborted_while_rejoining
-from kcontroller_chaos.analysis.clients.write_availability import stuck_clients
+from kcontroller_chaos.analysis.clients.applications.exited_consumers import exited_consumer
+from kcontroller_chaos.analysis.clients.applications.rejoining import aborted_while_rejoining
+from kcontroller_chaos.analysis.clients.programs.write_availability import stuck_clients
 from kcontroller_chaos.analysis.faults import all_attempts, workload_faults
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import OK, Plan, choice_shortfall, fault_shortfall, operation_shortfall

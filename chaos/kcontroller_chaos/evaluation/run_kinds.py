@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts, analyse, has_records
-from kcontroller_chaos.analysis.clients.fault_effects import ClientEffect, WriteResult, client_effects
-from kcontroller_chaos.analysis.clients.outages import PartitionOutages
-from kcontroller_chaos.analysis.clients.writes import write_analysis
+from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
+from kcontroller_chaos.analysis.clients.records.fault_effects import ClientEffect, WriteResult, client_effects
+from kcontroller_chaos.analysis.clients.records.outages import PartitionOutages
 from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.evaluation.cluster_states import fault_states
 from kcontroller_chaos.evaluation.coverage import Plan

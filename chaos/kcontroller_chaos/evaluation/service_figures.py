@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES, read_anomalies
-from kcontroller_chaos.analysis.clients.write_availability import write_availability
-from kcontroller_chaos.analysis.clients.writes import write_analysis
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES, read_anomalies
+from kcontroller_chaos.analysis.clients.programs.write_availability import write_availability
+from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
 from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
 from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.evaluation.documents import Respawn

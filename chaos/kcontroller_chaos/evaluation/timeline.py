@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
-from kcontroller_chaos.analysis.clients.write_availability import write_availability
+from kcontroller_chaos.analysis.clients.programs.write_availability import write_availability
 from kcontroller_chaos.analysis.facts.changes import ControllerChange, StateChange, TopicChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.ownership.leadership_claims import claims

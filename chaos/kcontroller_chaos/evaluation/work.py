@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
-from kcontroller_chaos.analysis.clients.completed import Completed
+from kcontroller_chaos.analysis.clients.records.completed import Completed
 from kcontroller_chaos.analysis.tolerances import ORDINARY_OFFLINE_US
 from kcontroller_chaos.evaluation.documents import Outages, Work
 from kcontroller_chaos.evaluation.placement import Placement, replay

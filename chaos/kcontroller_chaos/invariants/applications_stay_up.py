@@ -5,8 +5,8 @@ Any other error of a `command` ends the run with the verdict environment. Only r
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.clients.activity import FIRST_SCHEMA, activities
-from kcontroller_chaos.analysis.clients.applications import applications, missing_feature
+from kcontroller_chaos.analysis.clients.applications.activity import FIRST_SCHEMA, activities
+from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.faults import all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.checking import SAFETY, Verdict

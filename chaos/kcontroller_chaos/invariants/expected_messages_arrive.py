@@ -22,7 +22,9 @@ class ExpectedMessagesArrive(Invariant):
     needs_expect = True
 
     def check(self, history: History) -> Verdict:
-        from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+        from kcontroller_chaos.analysis.clients.applications.arrivals import (
+            arrivals,  # most campaigns do not need the checker
+        )
 
         result = arrivals(history)
         violations = [finding for finding in result.findings if not finding.is_doubt]

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.records.settings import Settings
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict

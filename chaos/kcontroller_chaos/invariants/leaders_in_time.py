@@ -11,7 +11,7 @@ from copy import deepcopy
 from functools import partial
 
 from kcontroller_chaos.analysis.breaches import JUDGED_SCHEMA
-from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.records.settings import Settings
 from kcontroller_chaos.analysis.facts.partitions import Life, Phase, timelines
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth
 from kcontroller_chaos.analysis.intervals import ALWAYS, Span, Stretches

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from kcontroller_chaos.analysis.clients.activity import FIRST_SCHEMA, Activity, Completion, activities
 from kcontroller_chaos.analysis.clients.analysis import analyse
-from kcontroller_chaos.analysis.clients.applications import applications, missing_feature
+from kcontroller_chaos.analysis.clients.applications.activity import FIRST_SCHEMA, Activity, Completion, activities
+from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.analysis.tolerances import IN_FLIGHT_US

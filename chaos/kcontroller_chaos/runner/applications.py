@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
-from kcontroller_chaos.analysis.clients.applications import missing_feature
+from kcontroller_chaos.analysis.clients.records.commands import missing_feature
 from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed

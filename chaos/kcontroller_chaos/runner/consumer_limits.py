@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.clients.rejoining import longest_block_s
+from kcontroller_chaos.analysis.clients.applications.rejoining import longest_block_s
 from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.keys import OVERTIME_S
 from kcontroller_chaos.campaign.schedule import Schedule

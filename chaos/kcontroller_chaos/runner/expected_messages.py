@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 
-from kcontroller_chaos.analysis.clients.alternatives import route
-from kcontroller_chaos.analysis.clients.arrivals import consumer_report
-from kcontroller_chaos.analysis.clients.expectation import Expectation, Logs
-from kcontroller_chaos.analysis.clients.matching import Mention
-from kcontroller_chaos.analysis.clients.messages import Messages
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.applications.alternatives import route
+from kcontroller_chaos.analysis.clients.applications.arrivals import consumer_report
+from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, Logs
+from kcontroller_chaos.analysis.clients.applications.matching import Mention
+from kcontroller_chaos.analysis.clients.applications.messages import Messages
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.history.operations import TOPIC_READ
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import WORKLOAD

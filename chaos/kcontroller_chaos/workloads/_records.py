@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.values import as_text
+from kcontroller_chaos.analysis.clients.records.values import as_text
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.injection import KeyProblem

@@ -9,7 +9,8 @@ from itertools import accumulate
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from kcontroller_chaos.analysis.clients.writes import Call, Thread, WriteAnalysis, format_json, write_analysis
+from kcontroller_chaos.analysis.clients.programs.writes import WriteAnalysis, format_json, write_analysis
+from kcontroller_chaos.analysis.clients.records.calls import Call, Thread
 from kcontroller_chaos.analysis.faults import describe_faults
 from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.ownership.owners import ownerships

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_analysis
+from kcontroller_chaos.analysis.clients.programs.writes import format_json, write_analysis
+from kcontroller_chaos.analysis.clients.records.calls import Call
 from kcontroller_chaos.analysis.faults import describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.analysis.judge import UNDECIDED, Obligation, Ruling, count, decide, worst

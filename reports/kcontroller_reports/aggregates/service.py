@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from pyspark.sql import DataFrame
 
-from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES
 from kcontroller_reports.aggregates.figures import FAULT_NAME, aggregate, with_percentiles
 
 HAS_SERVICE_FIGURES = "size(result.failovers) > 0 OR size(result.respawns) > 0 OR writes_acknowledged IS NOT NULL"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
-from kcontroller_chaos.analysis.clients.terms import UNEXPLAINED
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES
+from kcontroller_chaos.analysis.clients.records.terms import UNEXPLAINED
 from kcontroller_chaos.evaluation.figures import ANOMALY_WORDS
 from kcontroller_reports.aggregates.history.groups import grouped
 from kcontroller_reports.aggregates.records import Records

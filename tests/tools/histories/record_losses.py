@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from kcontroller_chaos.analysis.clients.damage import Damage, disk_losses
-from kcontroller_chaos.analysis.clients.entries import Sighting
-from kcontroller_chaos.analysis.clients.settings import Settings
+from kcontroller_chaos.analysis.clients.records.damage import Damage, disk_losses
+from kcontroller_chaos.analysis.clients.records.entries import Sighting
+from kcontroller_chaos.analysis.clients.records.settings import Settings
 from tests.tools.histories.events import S
 from tests.tools.histories.record_runs import Run
 

@@ -7,10 +7,10 @@ from operator import attrgetter
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.logs import Baseline, Log, LogEnd
-from kcontroller_chaos.analysis.clients.matching import UNKNOWN, Mention
-from kcontroller_chaos.analysis.clients.topic import Past, Sent, Topic
-from kcontroller_chaos.analysis.clients.tracked import TopicCheck
+from kcontroller_chaos.analysis.clients.applications.logs import Baseline, Log, LogEnd
+from kcontroller_chaos.analysis.clients.applications.matching import UNKNOWN, Mention
+from kcontroller_chaos.analysis.clients.applications.topic import Past, Sent, Topic
+from kcontroller_chaos.analysis.clients.applications.tracked import TopicCheck
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.histories.cluster_zxids import ended

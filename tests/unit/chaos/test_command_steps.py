@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.activity import Activity
+from kcontroller_chaos.analysis.clients.applications.activity import Activity
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign
 from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.history.operations import OperationLog

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from scipy import stats
 
-from kcontroller_chaos.analysis.clients.completed import Completed
+from kcontroller_chaos.analysis.clients.records.completed import Completed
 from kcontroller_chaos.comparison import storage, wording
 from kcontroller_chaos.comparison.fairness import withhold_unfair
 from kcontroller_chaos.comparison.result import Comparison, ExcludedRun, Shortfall

@@ -10,24 +10,24 @@ from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache
 from typing import NotRequired, TypedDict
 
-from kcontroller_chaos.analysis.clients.applications import Application, applications, missing_feature
-from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.completed import Completed
-from kcontroller_chaos.analysis.clients.consumers import Consumers
-from kcontroller_chaos.analysis.clients.entries import (
+from kcontroller_chaos.analysis.clients.applications.consumers import Consumers
+from kcontroller_chaos.analysis.clients.applications.late_start import late_start_notes
+from kcontroller_chaos.analysis.clients.applications.writes_at_faults import writes_at_faults
+from kcontroller_chaos.analysis.clients.records.causes import Causes
+from kcontroller_chaos.analysis.clients.records.commands import Application, applications, missing_feature
+from kcontroller_chaos.analysis.clients.records.completed import Completed
+from kcontroller_chaos.analysis.clients.records.entries import (
     Produced,
 )
-from kcontroller_chaos.analysis.clients.fault_effects import client_effects
-from kcontroller_chaos.analysis.clients.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
-from kcontroller_chaos.analysis.clients.late_start import late_start_notes
-from kcontroller_chaos.analysis.clients.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
-from kcontroller_chaos.analysis.clients.outages import PartitionOutages
-from kcontroller_chaos.analysis.clients.settings import Settings
-from kcontroller_chaos.analysis.clients.stuck import producer_outages
-from kcontroller_chaos.analysis.clients.tally import Tally
-from kcontroller_chaos.analysis.clients.timeouts import stored_after_timeout
-from kcontroller_chaos.analysis.clients.values import EXACT_SCHEMA
-from kcontroller_chaos.analysis.clients.writes_at_faults import writes_at_faults
+from kcontroller_chaos.analysis.clients.records.fault_effects import client_effects
+from kcontroller_chaos.analysis.clients.records.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
+from kcontroller_chaos.analysis.clients.records.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
+from kcontroller_chaos.analysis.clients.records.outages import PartitionOutages
+from kcontroller_chaos.analysis.clients.records.settings import Settings
+from kcontroller_chaos.analysis.clients.records.stuck import producer_outages
+from kcontroller_chaos.analysis.clients.records.tally import Tally
+from kcontroller_chaos.analysis.clients.records.timeouts import stored_after_timeout
+from kcontroller_chaos.analysis.clients.records.values import EXACT_SCHEMA
 from kcontroller_chaos.analysis.faults import applied_faults, workload_faults
 from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
@@ -78,7 +78,9 @@ def analyse(history: History) -> Analysis:
 def _command_notes(history: History, commands: Mapping[str, Application]) -> list[str]:
     if not any(command.expect for command in commands.values()):
         return list(late_start_notes(history, commands, ()))
-    from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+    from kcontroller_chaos.analysis.clients.applications.arrivals import (
+        arrivals,  # most campaigns do not need the checker
+    )
 
     result = arrivals(history)
     return [*late_start_notes(history, commands, result.empty_when_healed), *result.notes]
@@ -213,7 +215,9 @@ class Analysis:
         if abandoned := sum(message.abandoned for message in produced):
             self.counts["abandoned"] = abandoned
         if any(command.expect for command in commands.values()):
-            from kcontroller_chaos.analysis.clients.arrivals import arrivals  # most campaigns do not need the checker
+            from kcontroller_chaos.analysis.clients.applications.arrivals import (
+                arrivals,  # most campaigns do not need the checker
+            )
 
             self.counts["expected"] = arrivals(history).expected
             self.counts["expected_lost"] = arrivals(history).lost

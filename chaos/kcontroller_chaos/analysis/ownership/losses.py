@@ -14,7 +14,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
+from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
+from kcontroller_chaos.analysis.clients.records.calls import Call
 from kcontroller_chaos.analysis.health.programs import unpaused, without_zookeeper
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches, end_us, merged
 from kcontroller_chaos.analysis.ownership.leadership_claims import Claim

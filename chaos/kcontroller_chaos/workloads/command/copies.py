@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from dataclasses import dataclass, field
 
-from kcontroller_chaos.analysis.clients.activity import Activity
+from kcontroller_chaos.analysis.clients.applications.activity import Activity
 from kcontroller_chaos.workloads.command.client import Client
 
 

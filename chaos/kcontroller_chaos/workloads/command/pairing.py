@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.activity import Activity
+from kcontroller_chaos.analysis.clients.applications.activity import Activity
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,

@@ -6,7 +6,7 @@ import base64
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.values import BASE64, as_data, as_text
+from kcontroller_chaos.analysis.clients.records.values import BASE64, as_data, as_text
 from kcontroller_chaos.history.operations import CONSUME, FAIL, INFO, OK
 from pytest_kcontroller.cluster.records import ACKS_ALL
 from pytest_kcontroller.utils.text import int_or_none

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.ledger import Ledger
-from kcontroller_chaos.analysis.clients.terms import ACKS_BELOW_ALL, RESTART_DURING_FAILOVER, UNEXPLAINED
+from kcontroller_chaos.analysis.clients.records.causes import Causes
+from kcontroller_chaos.analysis.clients.records.ledger import Ledger
+from kcontroller_chaos.analysis.clients.records.terms import ACKS_BELOW_ALL, RESTART_DURING_FAILOVER, UNEXPLAINED
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.broker.log.layout import SEGMENT

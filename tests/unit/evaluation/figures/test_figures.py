@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES
 from kcontroller_chaos.catalogue.figures import plugin_figures
 from kcontroller_chaos.evaluation.figures import FIGURES, figures, unmeasured
 from kcontroller_chaos.evaluation.final_balance import FinalImbalance

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.read_anomalies import read_anomalies
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import read_anomalies
 from kcontroller_chaos.history.validation import event_problem
 from kcontroller_chaos.znode_invariants import (
     ZnodeInvariant,

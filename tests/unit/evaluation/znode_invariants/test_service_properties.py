@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kcontroller_chaos.analysis.clients.read_anomalies import read_anomalies
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import read_anomalies
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.znode_invariants import (
     ZnodeInvariant,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.writes import write_analysis
+from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
 from kcontroller_chaos.znode_invariants import no_lost_writes, one_writer
 from tests.tools.histories.service_checks import NODES
 from tests.tools.histories.service_events import (

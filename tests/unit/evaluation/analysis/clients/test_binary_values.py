@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.logs import Log
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
-from kcontroller_chaos.analysis.clients.values import as_text
+from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.records.values import as_text
 from kcontroller_chaos.invariants import named
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from tests.tools.histories.record_expectations import evaluate, violated_checks

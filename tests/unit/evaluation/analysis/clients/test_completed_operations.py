@@ -1,6 +1,6 @@
 """Which operations count as the work of a workload."""
 
-from kcontroller_chaos.analysis.clients.completed import Completed
+from kcontroller_chaos.analysis.clients.records.completed import Completed
 from kcontroller_chaos.history.operations import ADMIN_REQUEST
 from tests.tools.named_rows import table
 

@@ -1,7 +1,7 @@
 """Whether the consumer of a `command` skipped a record, is behind, or did not have to process it."""
 
 from kcontroller_chaos.analysis.clients.analysis import Analysis
-from kcontroller_chaos.analysis.clients.progress import Progress, Skip
+from kcontroller_chaos.analysis.clients.applications.progress import Progress, Skip
 from kcontroller_chaos.history.operations import EXITED
 from tests.tools.histories.events import S
 from tests.tools.histories.record_runs import Application, log

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.tracked import DECLARED, FINAL_VALUES, IN_ORDER, NOTHING_UNEXPECTED, TopicCheck
+from kcontroller_chaos.analysis.clients.applications.tracked import (
+    DECLARED,
+    FINAL_VALUES,
+    IN_ORDER,
+    NOTHING_UNEXPECTED,
+    TopicCheck,
+)
 from tests.tools.histories.record_topics import (
     COMPACTED,
     KEY,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.damage import disk_losses
+from kcontroller_chaos.analysis.clients.records.damage import disk_losses
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LinkCut, Pause
 from tests.tools.histories.events import S, at, exits, fault, history
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.tracked import NO_DUPLICATES
+from kcontroller_chaos.analysis.clients.applications.tracked import NO_DUPLICATES
 from tests.tools.histories.record_topics import (
     KEY,
     VALUE,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.evaluation.parts import operations_part
 from kcontroller_chaos.history.read import build_history
 from tests.tools.histories.cluster_zxids import engine

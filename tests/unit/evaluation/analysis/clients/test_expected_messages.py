@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.logs import Log
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.search.describe import _figure_items
 from kcontroller_chaos.workloads.command.workload import Command
 from pytest_kcontroller.cluster.records import ConsumedRecord

@@ -1,6 +1,6 @@
 """The outage in which a producer ends. It is stopped at 60 s, and gets 10 s to recover."""
 
-from kcontroller_chaos.analysis.clients.stuck import producer_outages
+from kcontroller_chaos.analysis.clients.records.stuck import producer_outages
 from kcontroller_chaos.history.operations import STOPPED
 from tests.tools.histories.cluster_zxids import engine
 from tests.tools.histories.events import S

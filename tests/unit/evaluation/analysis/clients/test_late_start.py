@@ -2,8 +2,8 @@
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.applications import Application
-from kcontroller_chaos.analysis.clients.late_start import late_start_notes
+from kcontroller_chaos.analysis.clients.applications.late_start import late_start_notes
+from kcontroller_chaos.analysis.clients.records.commands import Application
 from tests.tools.histories.record_runs import Run
 
 RELAY = {"topic": "out", "alternatives": ["dead"]}

@@ -2,9 +2,9 @@
 
 from operator import methodcaller
 
-from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.ledger import Ledger
-from kcontroller_chaos.analysis.clients.terms import (
+from kcontroller_chaos.analysis.clients.records.causes import Causes
+from kcontroller_chaos.analysis.clients.records.ledger import Ledger
+from kcontroller_chaos.analysis.clients.records.terms import (
     DELAYED_ISR_REQUEST,
     LAST_REPLICA_LOST_DATA,
     RESTART_DURING_FAILOVER,

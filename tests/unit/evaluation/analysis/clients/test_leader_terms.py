@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from kcontroller_chaos.analysis.clients.entries import Record
-from kcontroller_chaos.analysis.clients.terms import (
+from kcontroller_chaos.analysis.clients.records.entries import Record
+from kcontroller_chaos.analysis.clients.records.terms import (
     ACKS_BELOW_ALL,
     LAST_REPLICA_LOST_DATA,
     RESTART_DURING_FAILOVER,

@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.activity import Activity
-from kcontroller_chaos.analysis.clients.read_anomalies import STALE, read_anomalies
-from kcontroller_chaos.analysis.clients.writes import write_analysis
+from kcontroller_chaos.analysis.clients.applications.activity import Activity
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import STALE, read_anomalies
+from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
 from kcontroller_chaos.evaluation.service_figures import write_notes
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history

@@ -4,7 +4,7 @@ from unittest.mock import patch
 
 import pytest
 
-from kcontroller_chaos.analysis.clients import gaps
+from kcontroller_chaos.analysis.clients.records import gaps
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import STOPPED
 from kcontroller_chaos.history.read import build_history

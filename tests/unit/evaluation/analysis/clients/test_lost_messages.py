@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.tracked import NOTHING_LOST
+from kcontroller_chaos.analysis.clients.applications.tracked import NOTHING_LOST
 from tests.tools.histories.record_runs import Run
 from tests.tools.histories.record_topics import (
     COMPACT,

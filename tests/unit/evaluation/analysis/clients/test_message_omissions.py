@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.tracked import (
+from kcontroller_chaos.analysis.clients.applications.tracked import (
     FINAL_VALUES,
     IN_ORDER,
     TopicCheck,

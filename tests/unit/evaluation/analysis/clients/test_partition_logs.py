@@ -3,11 +3,11 @@
 import json
 from dataclasses import replace
 
-from kcontroller_chaos.analysis.clients.logs import Baseline, LogEnd
-from kcontroller_chaos.analysis.clients.matching import Mention
-from kcontroller_chaos.analysis.clients.ownership import Ownership
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs, load_logs
-from kcontroller_chaos.analysis.clients.topic import Past
+from kcontroller_chaos.analysis.clients.applications.logs import Baseline, LogEnd
+from kcontroller_chaos.analysis.clients.applications.matching import Mention
+from kcontroller_chaos.analysis.clients.applications.ownership import Ownership
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs, load_logs
+from kcontroller_chaos.analysis.clients.applications.topic import Past
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.histories.events import S
 from tests.tools.histories.record_topics import VALUE, header, logs, sends, topic

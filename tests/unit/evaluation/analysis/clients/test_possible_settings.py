@@ -1,6 +1,6 @@
 """Which values of a setting the nodes may have used. A node has 2 s to read a change."""
 
-from kcontroller_chaos.analysis.clients.settings import Settings, can_delay
+from kcontroller_chaos.analysis.clients.records.settings import Settings, can_delay
 from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.effects import DataLoss, Exit, Halt, LinkCut, Pause

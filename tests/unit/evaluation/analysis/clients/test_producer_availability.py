@@ -1,7 +1,7 @@
 """How long producers were not served, and their timeline (docs/4-internals/figures.md)."""
 
-from kcontroller_chaos.analysis.clients.availability import Availability, client_spans
-from kcontroller_chaos.analysis.clients.stuck import LastOutage
+from kcontroller_chaos.analysis.clients.records.availability import Availability, client_spans
+from kcontroller_chaos.analysis.clients.records.stuck import LastOutage
 from kcontroller_chaos.history.read import History
 from tests.tools.histories.events import S
 from tests.tools.named_rows import table

@@ -1,13 +1,14 @@
 """What the reads of a service's clients show about their writes (docs/4-internals/figures.md)."""
 
-from kcontroller_chaos.analysis.clients.read_anomalies import (
+from kcontroller_chaos.analysis.clients.programs.read_anomalies import (
     DUPLICATED,
     FAILED_STORED,
     NEVER_WRITTEN,
     STALE,
     read_anomalies,
 )
-from kcontroller_chaos.analysis.clients.writes import calls, write_analysis
+from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
+from kcontroller_chaos.analysis.clients.records.calls import calls
 from tests.tools.histories.cluster_zxids import engine
 from tests.tools.histories.service_events import history, read, write
 from tests.tools.named_rows import table

@@ -2,8 +2,8 @@
 
 from itertools import count
 
-from kcontroller_chaos.analysis.clients.entries import MARKER_EPOCH, Sighting
-from kcontroller_chaos.analysis.clients.ledger import COMPACTION, TRANSACTIONS, Ledger
+from kcontroller_chaos.analysis.clients.records.entries import MARKER_EPOCH, Sighting
+from kcontroller_chaos.analysis.clients.records.ledger import COMPACTION, TRANSACTIONS, Ledger
 from kcontroller_chaos.history.operations import STOPPED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition

@@ -1,6 +1,6 @@
 """How the checks of one record invariant become its verdict."""
 
-from kcontroller_chaos.analysis.clients.tally import Tally
+from kcontroller_chaos.analysis.clients.records.tally import Tally
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.named_rows import table
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.analysis.clients.analysis import analyse
-from kcontroller_chaos.analysis.clients.availability import MAX_BUCKETS
+from kcontroller_chaos.analysis.clients.records.availability import MAX_BUCKETS
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History

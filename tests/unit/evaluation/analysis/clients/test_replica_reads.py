@@ -1,8 +1,8 @@
 """What the reads of the replicas after healing prove. The last partition state is written at 3 s."""
 
-from kcontroller_chaos.analysis.clients.causes import Causes
-from kcontroller_chaos.analysis.clients.entries import MARKER_EPOCH, LogRead, PartitionLedger, Record
-from kcontroller_chaos.analysis.clients.replicas import Replicas
+from kcontroller_chaos.analysis.clients.records.causes import Causes
+from kcontroller_chaos.analysis.clients.records.entries import MARKER_EPOCH, LogRead, PartitionLedger, Record
+from kcontroller_chaos.analysis.clients.records.replicas import Replicas
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.histories.events import S
 from tests.tools.histories.record_runs import Run

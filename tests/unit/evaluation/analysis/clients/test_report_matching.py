@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.matching import match
-from kcontroller_chaos.analysis.clients.messages import Messages
-from kcontroller_chaos.analysis.clients.reported_identities import as_identity
+from kcontroller_chaos.analysis.clients.applications.matching import match
+from kcontroller_chaos.analysis.clients.applications.messages import Messages
+from kcontroller_chaos.analysis.clients.applications.reported_identities import as_identity
 from pytest_kcontroller import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 from tests.tools.histories.record_topics import SECOND, after_earlier_test, assert_finds, header, reports, sends, topic

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from kcontroller_chaos.analysis.clients.analysis import Analysis
-from kcontroller_chaos.analysis.clients.arrivals import Arrivals
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.applications.arrivals import Arrivals
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.history.read import build_history
 from tests.tools.histories.cluster_zxids import engine
 from tests.tools.histories.events import S

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.arrivals import Arrivals
-from kcontroller_chaos.analysis.clients.expectation import Expectation, identify
-from kcontroller_chaos.analysis.clients.stored_logs import dump_logs
-from kcontroller_chaos.analysis.clients.tracked import FINAL_VALUES, IN_ORDER, NOTHING_LOST, NOTHING_UNEXPECTED
+from kcontroller_chaos.analysis.clients.applications.arrivals import Arrivals
+from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, identify
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.applications.tracked import (
+    FINAL_VALUES,
+    IN_ORDER,
+    NOTHING_LOST,
+    NOTHING_UNEXPECTED,
+)
 from pytest_kcontroller.errors import UsageError
 from tests.tools.histories.cluster_zxids import engine
 from tests.tools.histories.record_runs import Run

@@ -1,6 +1,6 @@
 """Why the logs of a tracked topic lack an acknowledged record."""
 
-from kcontroller_chaos.analysis.clients.losses import Losses
+from kcontroller_chaos.analysis.clients.applications.losses import Losses
 from tests.tools.histories.events import S
 from tests.tools.histories.record_runs import Run
 from tests.tools.histories.record_topics import QUIET, logs, sends, topic, with_deletion, with_new_leader

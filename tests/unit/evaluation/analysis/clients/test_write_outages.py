@@ -1,6 +1,6 @@
 """How long the clients of a service waited for an acknowledgement (docs/4-internals/figures.md)."""
 
-from kcontroller_chaos.analysis.clients.write_availability import write_availability
+from kcontroller_chaos.analysis.clients.programs.write_availability import write_availability
 from tests.tools.histories.cluster_zxids import engine
 from tests.tools.histories.events import S
 from tests.tools.histories.service_events import applied_partition, history, write

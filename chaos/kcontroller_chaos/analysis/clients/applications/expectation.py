@@ -1,0 +1,144 @@
+"""One entry of a `command` workload's `expect`: which messages must arrive in a topic.
+
+See docs/2-other-uses/service-workloads.md.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.matching import Mention
+from kcontroller_chaos.analysis.clients.applications.topic import Topic
+from kcontroller_chaos.analysis.clients.records.values import as_data
+from pytest_kcontroller.cluster.records import ConsumedRecord
+from pytest_kcontroller.errors import UsageError
+
+Logs = Mapping[str, Mapping[int, Log]]
+"""By topic and partition."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Expectation:
+    """One entry of `expect`, whose keys are the fields.
+
+    Without `source` and `messages`, the clients print the messages.
+    """
+
+    topic: str
+    alternatives: Sequence[str] = ()
+    source: str = ""
+    messages: Sequence[str | int] | None = None
+    identity: str = "value"
+    source_identity: str = ""
+    alternative_identity: str = ""
+    no_duplicates: bool = False
+    in_order: bool = False
+    order_without_keys: bool = False
+    final_values: bool = False
+
+    @property
+    def outputs(self) -> list[str]:
+        return [self.topic, *self.alternatives]
+
+    @property
+    def topics(self) -> list[str]:
+        return [self.source, *self.outputs] if self.source else self.outputs
+
+    def inputs(self, logs: Logs) -> dict[bytes, ConsumedRecord]:
+        """Returns the first record of each message in `source`. Raises UsageError if a record has no identity."""
+        first: dict[bytes, ConsumedRecord] = {}
+        for record in records_of(logs.get(self.source, {})):
+            identity = identify(self.source_identity or self.identity, record)
+            if identity is not None:
+                first.setdefault(identity, record)
+        return first
+
+    def as_topic(self, logs: Logs, printed: Iterable[object], consumers: Mapping[str, Sequence[Mention]]) -> Topic:
+        """Returns the input of the tests' checker. `printed` has the values of the topic's `expect` steps."""
+        listed = printed if self.messages is None else self.messages
+        expected = self.inputs(logs) if self.source else dict.fromkeys(map(as_bytes, listed))
+        return Topic(
+            name=self.topic,
+            sent=(),
+            consumers=consumers,
+            identity=partial(identify, self.identity),
+            expected=list(expected),
+            final=self._optional_endings(logs) if self.final_values else {},
+            order_without_keys=self.order_without_keys,
+            logs=logs[self.topic],
+        )
+
+    def as_topics(
+        self, logs: Logs, printed: Iterable[object], consumers: Callable[[str], Mapping[str, Sequence[Mention]]]
+    ) -> list[Topic]:
+        """Returns the topic and its alternatives, each expecting all messages. `consumers` returns those of a topic."""
+        main = self.as_topic(logs, printed, consumers(self.topic))
+        identity = partial(identify, self.alternative_identity or self.identity)
+        template = replace(main, identity=identity, final={}, alternative_of=self.topic)
+        others = [
+            replace(template, name=name, consumers=consumers(name), logs=logs[name]) for name in self.alternatives
+        ]
+        return [main, *others]
+
+    def _optional_endings(self, logs: Logs) -> dict[bytes, bytes | None]:
+        """Returns the output keys whose input ends on a tombstone (None), or on the identity of an older message."""
+        by_identity = {identify(self.identity, record): record.key for record in records_of(logs[self.topic])}
+        newest = {by_identity.get(identity): identity for identity in self.inputs(logs)}
+        by_input_key: dict[bytes | None, bytes | None] = {}
+        last = {}
+        for record in records_of(logs.get(self.source, {})):
+            identity = None
+            if record.value is not None:
+                identity = identify(self.source_identity or self.identity, record)
+                if self.alternatives and identity not in by_identity:
+                    continue
+                by_input_key[record.key] = by_identity.get(identity)
+            key = by_input_key.get(record.key)
+            if key is not None:
+                last[key] = identity
+        return {key: identity for key, identity in last.items() if identity != newest[key]}
+
+
+def records_of(logs: Mapping[int, Log]) -> list[ConsumedRecord]:
+    return [record for log in logs.values() for record in log.records]
+
+
+def as_bytes(value: object) -> bytes:
+    """Returns a string's bytes, or the JSON of any other value.
+
+    Identities are compared as text, so that the number 17 in a JSON field equals the key `17`.
+    """
+    text = value if isinstance(value, str) else json.dumps(value, sort_keys=True)
+    return as_data(text)
+
+
+def identify(identity: str, record: ConsumedRecord) -> bytes | None:
+    """Returns the record's identity, or None for a tombstone without it.
+
+    Raises UsageError for any other record without it.
+    """
+    kind, _, name = identity.partition(":")
+    if kind == "header":
+        found = dict(record.headers).get(name)
+    elif kind == "json":
+        found = _json_field(record.value, name)
+    else:
+        found = record.key if kind == "key" else record.value
+    if found is None and record.value is not None:
+        where = f"{record.topic}-{record.partition} offset {record.offset}"
+        raise UsageError(f"the record at {where} has no identity {identity!r}")
+    return found
+
+
+def _json_field(value: bytes | None, path: str) -> bytes | None:
+    try:
+        found = json.loads(value or b"")
+        for name in path.split("."):
+            found = found[name]
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return None
+    return None if found is None else as_bytes(found)
