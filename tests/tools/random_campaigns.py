@@ -143,7 +143,7 @@ class Draft:
         document["invariants"] = self.invariants(deposes="depose" in repr(document), grows="add_node" in repr(document))
         document["thresholds"] = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
         document["thresholds"]["max_records_lost"] = math.inf  # many of these faults and settings lose records
-        document["thresholds"] |= self.some({limit.name: 10**9 for limit in LIMITS if not limit.system}, 0.05)
+        document["thresholds"] |= self.some({limit.name: 10**9 for limit in LIMITS if not limit.program}, 0.05)
         if self.chance(0.05):
             known = {"invariant": "leader-in-isr", "faults": ["kill"], "reason": "none", "until": date(2999, 1, 1)}
             document["expected"] = [known]

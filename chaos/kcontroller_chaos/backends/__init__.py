@@ -81,7 +81,7 @@ class Backend:
         self.check_platform()
         return cast("BackendModule", importlib.import_module(self.module))
 
-    def check_platform(self, *, service: bool = False, commands: bool = False, zookeeper_image: bool = False) -> None:
+    def check_platform(self, *, program: bool = False, commands: bool = False, zookeeper_image: bool = False) -> None:
         """Raises UsageError if this operating system cannot run the backend, or one of the given parts on it.
 
         On macOS, the harness cannot find the descendants and connections of a user's program. The clock of such a
@@ -93,7 +93,7 @@ class Backend:
         on_linux = _USE_RUNNER_WITH_ENGINE if self.containers or zookeeper_image else USE_LINUX
         if not MACOS:
             require_linux(name)
-        elif service:
+        elif program:
             require_linux("running your own service", instead="", on_linux=on_linux)
         elif commands:
             require_linux("a `command` workload", instead="", on_linux=on_linux)

@@ -24,7 +24,7 @@ class Limit:
     """What a campaign must have so that a run can measure the figure."""
     needs_elections: bool = False
     """Whether the figure comes from the elections that built-in nodes record."""
-    system: bool | None = False
+    program: bool | None = False
     """Whether only runs with `[system]` have the figure (True), only other runs (False), or both (None)."""
 
     @property
@@ -49,7 +49,7 @@ WRITE_LOSS_LIMIT = Limit(
     "the acknowledged writes that the final read does not return",
     "writes",
     (Need.FINAL_READ, Need.COMMAND),
-    system=None,
+    program=None,
 )
 LOSS_LIMITS = (LOSS_LIMIT, WRITE_LOSS_LIMIT)
 """The only limits with a default. `default_limit` says which of them a campaign gets."""
@@ -79,7 +79,7 @@ LIMITS = (
         "the total time in which writing clients were not served",
         "s",
         (Need.WRITER,),
-        system=None,
+        program=None,
     ),
     Limit("longest_outage_s", "each wait of producers until a partition acknowledges a write", "s", (Need.WRITER,)),
     Limit(
@@ -87,49 +87,53 @@ LIMITS = (
         "the time from the failure of a leader until the next owner",
         "ms",
         (Need.FAULT, Need.LEADER_ZNODE),
-        system=True,
+        program=True,
     ),
     WRITE_LOSS_LIMIT,
-    Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", (Need.RESPAWN,), system=True),
+    Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", (Need.RESPAWN,), program=True),
     Limit(
         "unexplained_respawns",
         "the restarts by `respawn` that no fault explains",
         "respawns",
         (Need.RESPAWN,),
-        system=True,
+        program=True,
     ),
     Limit(
-        "values_duplicated", "the values that one `read` returns more than once", "values", (Need.COMMAND,), system=None
+        "values_duplicated",
+        "the values that one `read` returns more than once",
+        "values",
+        (Need.COMMAND,),
+        program=None,
     ),
     Limit(
         "stale_reads",
         "the reads that lack a value that was stored before they began",
         "reads",
         (Need.COMMAND,),
-        system=None,
+        program=None,
     ),
     Limit(
         "values_never_written",
         "the values that a `read` returns and no client wrote",
         "values",
         (Need.COMMAND,),
-        system=None,
+        program=None,
     ),
     Limit(
         "failed_writes_stored",
         "the writes that ended in `fail` and that a `read` returns",
         "writes",
         (Need.COMMAND,),
-        system=None,
+        program=None,
     ),
 )
 OUTAGE_LIMITS = ("max_longest_outage_s", "max_client_unavailable_s")
 """A campaign with one of these limits and without `[system]` is a gate."""
 
 
-def default_limit(*, system: bool) -> Limit:
+def default_limit(*, program: bool) -> Limit:
     """Returns the limit that defaults to 0 in a campaign with or without `[system]`."""
-    return WRITE_LOSS_LIMIT if system else LOSS_LIMIT
+    return WRITE_LOSS_LIMIT if program else LOSS_LIMIT
 
 
 def limits_in(thresholds: Mapping[str, Any]) -> dict[Limit, Any]:

@@ -30,7 +30,7 @@ The explanation:
 The measurements:
     run_kinds        what is measured for a Kafka cluster, and what for a user's program
     figures          the list of a run's figures, and those of a Kafka cluster
-    service_figures  the figures of a user's service
+    program_figures  the figures of a user's service
     measuring        calling a figure's `measure` function, which may fail
     recovery         faults, controller elections and recovery times
     recovery_waits   the time in which a recovery waited for a node that was down

@@ -17,14 +17,14 @@ from kcontroller_chaos.evaluation.documents import Election, FinalBroker, Recove
 from kcontroller_chaos.evaluation.figures import Figures, declared_figures, figures, record_figures, unmeasured
 from kcontroller_chaos.evaluation.final_balance import final_brokers
 from kcontroller_chaos.evaluation.notes import overrun_notes
-from kcontroller_chaos.evaluation.recovery import FaultKey, FaultRecord, recoveries
-from kcontroller_chaos.evaluation.respawns import respawns
-from kcontroller_chaos.evaluation.service_figures import (
+from kcontroller_chaos.evaluation.program_figures import (
     failover_figures,
     leader_failovers,
     respawn_figures,
     write_figures,
 )
+from kcontroller_chaos.evaluation.recovery import FaultKey, FaultRecord, recoveries
+from kcontroller_chaos.evaluation.respawns import respawns
 from kcontroller_chaos.history.operations import COMMAND, OK, STOPPED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import RunStarted, WorkloadStarted

@@ -27,9 +27,9 @@ from kcontroller_reports.aggregates.limits import limit_results
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.outages import summarize_outages
 from kcontroller_reports.aggregates.plugin_calls import sum_plugin_calls
+from kcontroller_reports.aggregates.programs import Service, summarize_programs
 from kcontroller_reports.aggregates.records import sum_records
 from kcontroller_reports.aggregates.run import Run
-from kcontroller_reports.aggregates.service import Service, summarize_service
 from kcontroller_reports.aggregates.summary import (
     SHOWN_FAILURES,
     CampaignFigures,
@@ -70,7 +70,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     histories = threads.submit(_history, runs, stored, summary)
     records = threads.submit(sum_records, runs) if summary.runs_with_records else None
     plugin_calls = threads.submit(sum_plugin_calls, runs) if summary.runs_with_plugins else None
-    service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
+    service = threads.submit(summarize_programs, runs) if summary.runs_with_service else None
     found = failure_rows(runs, _EXAMPLE, by_site=True).collect() if summary.failing else []
     history, owners = histories.result()
     setups = _newest_first(summary.setups, history)
@@ -119,7 +119,7 @@ def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> C
     outages = threads.submit(summarize_outages, keyed)
     limits = threads.submit(limit_results, keyed)
     records = threads.submit(sum_records, keyed) if summary.runs_with_records else None
-    service = threads.submit(summarize_service, keyed) if summary.runs_with_service else None
+    service = threads.submit(summarize_programs, keyed) if summary.runs_with_service else None
     return CampaignFigures(
         recovery=_recovery(fault_kind_rows(fault_table(keyed)).collect()),
         outages=outages.result(),

@@ -18,9 +18,9 @@ from kcontroller_reports.aggregates.history.values import History
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import Outages
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
+from kcontroller_reports.aggregates.programs import Service
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.run import Run
-from kcontroller_reports.aggregates.service import Service
 
 #: The number of failures that are shown in full. The tables have all of them.
 SHOWN_FAILURES = 10

@@ -11,7 +11,7 @@ from pyspark.sql import DataFrame
 from kcontroller_reports.aggregates.campaigns import Part, PartCount, campaign_rows
 from kcontroller_reports.aggregates.figures import aggregate
 from kcontroller_reports.aggregates.history.missing import PLANNED, may_lack_runs
-from kcontroller_reports.aggregates.service import HAS_SERVICE_FIGURES
+from kcontroller_reports.aggregates.programs import HAS_PROGRAM_FIGURES
 from kcontroller_reports.aggregates.summary import DIFFERENCES, FACTS, Seeds, Setup, Summary
 from kcontroller_reports.columns import SETTINGS, outcome_of
 from kcontroller_reports.schemas import PARTS
@@ -65,7 +65,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "counts": f"struct({', '.join(f'sum({name}) AS {name}' for name in COUNTS)})",
         "with_plugins": "count_if(size(result.plugin_calls) > 0)",
         "with_records": "count(result.records.acknowledged)",
-        "with_service": f"count_if({HAS_SERVICE_FIGURES})",
+        "with_service": f"count_if({HAS_PROGRAM_FIGURES})",
         "key": "max(setup_key)",
         "batches": "collect_set(info.plan.batch)",
     }

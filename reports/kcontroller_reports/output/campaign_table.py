@@ -11,8 +11,8 @@ from kcontroller_reports.aggregates.current import current_campaigns
 from kcontroller_reports.aggregates.history.groups import grouped
 from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
+from kcontroller_reports.aggregates.programs import Writes
 from kcontroller_reports.aggregates.records import Records
-from kcontroller_reports.aggregates.service import Writes
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import rounded_beside, shorten, with_plain_options
 from kcontroller_reports.output.campaign_views import view_of

@@ -8,7 +8,7 @@ from typing import Protocol, TypeVar
 
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.outages import Outages
-from kcontroller_reports.aggregates.service import Service
+from kcontroller_reports.aggregates.programs import Service
 from kcontroller_reports.aggregates.summary import CampaignFigures, Setup, Summary
 
 

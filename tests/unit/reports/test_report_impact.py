@@ -13,8 +13,8 @@ import pytest
 
 from kcontroller_reports.aggregates.limits import LimitResult
 from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage, Outages
+from kcontroller_reports.aggregates.programs import Failovers, Service, Writes
 from kcontroller_reports.aggregates.records import Records
-from kcontroller_reports.aggregates.service import Failovers, Service, Writes
 from kcontroller_reports.aggregates.summary import Recovery
 from kcontroller_reports.output.markdown import report_md
 from kcontroller_reports.output.overview import build_overview, overview_text

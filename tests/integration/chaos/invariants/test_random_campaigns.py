@@ -26,7 +26,7 @@ COMMAND = CATALOGUE.workloads["command"].keys
 NOT_DRAWN = {
     "sim runs no program of the user": {
         *(f"system.{name}" for name in keys.SYSTEM.names),
-        *(f"thresholds.{limit.name}" for limit in LIMITS if limit.system),
+        *(f"thresholds.{limit.name}" for limit in LIMITS if limit.program),
         "target workload",
         *(f"command.{key.name}" for key in COMMAND),
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),

@@ -7,7 +7,7 @@ import pytest
 from kcontroller_chaos.analysis.clients.applications.activity import Activity
 from kcontroller_chaos.analysis.clients.programs.read_anomalies import STALE, read_anomalies
 from kcontroller_chaos.analysis.clients.programs.writes import write_analysis
-from kcontroller_chaos.evaluation.service_figures import write_notes
+from kcontroller_chaos.evaluation.program_figures import write_notes
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.workloads.command.pairing import Pairing

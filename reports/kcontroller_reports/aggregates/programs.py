@@ -12,7 +12,7 @@ from pyspark.sql import DataFrame
 from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES
 from kcontroller_reports.aggregates.figures import FAULT_NAME, aggregate, with_percentiles
 
-HAS_SERVICE_FIGURES = "size(result.failovers) > 0 OR size(result.respawns) > 0 OR writes_acknowledged IS NOT NULL"
+HAS_PROGRAM_FIGURES = "size(result.failovers) > 0 OR size(result.respawns) > 0 OR writes_acknowledged IS NOT NULL"
 """An SQL condition on a run with the columns of the table `runs`."""
 _KEY = ("setup", "campaign")
 
@@ -70,7 +70,7 @@ class Service:
     respawns: tuple[Respawns, ...] = ()
 
 
-def summarize_service(runs: DataFrame) -> Service:
+def summarize_programs(runs: DataFrame) -> Service:
     return Service(failovers=_failovers(runs), writes=_writes(runs), respawns=_respawns(runs))
 
 
