@@ -13,7 +13,7 @@ PACKAGES = (
     ROOT / "chaos/kcontroller_chaos",
     ROOT / "reports/kcontroller_reports",
 )
-DETERMINISTIC = ("model", "controller", "broker", "stubs", "zookeeper", "wire", "sim")
+DETERMINISTIC = ("model", "utils", "controller", "broker", "stubs", "zookeeper", "wire", "sim")
 """Packages of pytest_kcontroller that must be deterministic for a seed, like all of kcontroller_chaos."""
 
 TOP_LEVEL_FILES = {

@@ -28,6 +28,10 @@ BAD_IMPORTS = {
         "kcontroller_chaos/history/read.py",
         "import kcontroller_chaos.evaluation.verdict",
     ),
+    "The analysis of records needs neither applications nor services": (
+        "kcontroller_chaos/analysis/clients/records/ledger.py",
+        "import kcontroller_chaos.analysis.clients.applications.progress",
+    ),
     "No cycle between packages or modules": (
         "pytest_kcontroller/wire/frames.py",
         "import pytest_kcontroller.wire.server",

@@ -259,10 +259,12 @@ def with_capabilities(needed: Iterable[Capability[object]]) -> tuple[Backend, ..
 
 def supporting(campaign: Campaign) -> tuple[Backend, ...]:
     """Returns the backends that can run the campaign, in registry order."""
+    from kcontroller_chaos.campaign.needs import needs_of
+
     program = campaign.program
     return tuple(
         candidate
-        for candidate in with_capabilities(campaign.needs)
+        for candidate in with_capabilities(needs_of(campaign))
         if (program is None or candidate.runs_programs(in_image=bool(program.image)))
         and (candidate.releases or not campaign.has_controllers)
         and not candidate.unmeasurable(campaign)

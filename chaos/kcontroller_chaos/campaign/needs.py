@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from kcontroller_chaos.admin import ACTIONS
+from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.campaign.roles import controller_needs
 from kcontroller_chaos.campaign.targets import needs_groups, needs_znodes
 from kcontroller_chaos.catalogue.placement import trigger_needs_znodes
@@ -23,14 +23,19 @@ from pytest_kcontroller.cluster.capabilities import (
     Capability,
 )
 
-if TYPE_CHECKING:
-    from kcontroller_chaos.campaign.definition import Campaign
-
 Needs = Iterator[tuple[Capability[object], str]]
 
 
-def needs_of(campaign: Campaign) -> Needs:
-    """Yields each capability with a name for what needs it. The campaign's `alternatives` are left out."""
+def needs_of(campaign: Campaign) -> dict[Capability[object], str]:
+    """Returns the capabilities that any seed needs, each with a name for the first part that does."""
+    needed: dict[Capability[object], str] = {}
+    for variant in (campaign, *campaign.alternatives):
+        for capability, user in _of_variant(variant):
+            needed.setdefault(capability, user)
+    return needed
+
+
+def _of_variant(campaign: Campaign) -> Needs:
     if campaign.crash_points:
         yield CRASH_POINTS, "a crash point"
     if campaign.cluster.zookeeper > 1:

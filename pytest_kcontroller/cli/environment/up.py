@@ -96,8 +96,8 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cluster.base import ClusterSettings
     from pytest_kcontroller.cluster.capabilities import SECURITY
     from pytest_kcontroller.cluster.controllers import check_controllers
+    from pytest_kcontroller.cluster.kraft_settings import check_kraft_settings
     from pytest_kcontroller.cluster.security import check_security, check_security_config
-    from pytest_kcontroller.cluster.support import check_kraft_settings
 
     topology = _topology(args.nodes, args.racks)
     limits = {"log_dirs": (1, MAX_LOG_DIRS), "session_timeout_ms": (MIN_SESSION_MS, MAX_SESSION_MS)}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, ClassVar, Generic, TypeVar
 
 from pytest_kcontroller.cluster.base import BaseCluster, NodeTable, NodeTraits
@@ -14,6 +14,8 @@ from pytest_kcontroller.cluster.monitor import FailureMonitor
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.cluster.support import Capabilities
 from pytest_kcontroller.infra.cleanup import stop_all
+from pytest_kcontroller.infra.kafka.broker import property_text
+from pytest_kcontroller.infra.kafka.security import Security
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
@@ -95,6 +97,12 @@ class NodeKind(ABC, Generic[N]):
             self._begin_sessions(node)
         await process.launch()
         await self._context.on_launch(node)
+
+    @cached_property
+    def security(self) -> Security:
+        """The settings and credentials of the nodes' clients."""
+        config = {name: property_text(value) for name, value in self._settings.config.items()}
+        return Security(self._settings.security, config, self._host.work / "security")
 
     def _begin_sessions(self, node: int) -> None:
         """From now on, the node's sessions are those of a new process."""

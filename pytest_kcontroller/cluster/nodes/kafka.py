@@ -15,7 +15,7 @@ import asyncio
 import contextlib
 import signal
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any
 
 from pytest_kcontroller.cluster import contract, support
 from pytest_kcontroller.cluster.base import NodeTraits
@@ -43,7 +43,7 @@ from pytest_kcontroller.infra.kafka.credentials import SCRAM_MECHANISMS, USER
 from pytest_kcontroller.infra.kafka.image import KafkaImage, inspect_image
 from pytest_kcontroller.infra.kafka.inspection import broker_jar, check_available, check_log_dirs, java_for
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
-from pytest_kcontroller.infra.kafka.security import Security, with_own_super_user
+from pytest_kcontroller.infra.kafka.security import with_own_super_user
 from pytest_kcontroller.infra.kafka.sources import selected_source
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
@@ -58,9 +58,6 @@ from pytest_kcontroller.wire.messages import ApiVersionsRequest
 from pytest_kcontroller.zookeeper.config_znodes import CONFIG, config_path, encode_config
 from pytest_kcontroller.zookeeper.session import Create, GetData, Node, NoNodeError, ZkSession
 from pytest_kcontroller.zookeeper.znodes import broker_path, decode_broker
-
-if TYPE_CHECKING:
-    from pytest_kcontroller.cluster.real.cluster import RealCluster
 
 STOP_S = 30.0
 """The timeout for stopping a broker: long enough to retry controlled shutdown and close its logs."""
@@ -140,13 +137,9 @@ class KafkaNodes(NodeKind[SupervisedNode]):
             self.capabilities = tuple(capability for capability in self.capabilities if capability is not DATA_LINKS)
         self._follow_internal_topics()
 
-    @property
-    def _security(self) -> Security:
-        return cast("RealCluster", self._cluster).security
-
     async def _create_scram_user(self) -> None:
         """A broker reads the users when it starts."""
-        credentials = {name: self._security.credentials.salted(name) for name in SCRAM_MECHANISMS}
+        credentials = {name: self.security.credentials.salted(name) for name in SCRAM_MECHANISMS}
 
         async def create(session: ZkSession) -> None:
             for parent in (CONFIG, f"{CONFIG}/users"):
@@ -236,7 +229,7 @@ class KafkaNodes(NodeKind[SupervisedNode]):
             defaults["listeners"] += f",{SECURE}://{self._host.links.listen(node, SECURE_PLANE)}"
             defaults["advertised.listeners"] += f",{SECURE}://{advertised}"
             defaults["listener.security.protocol.map"] += f",{SECURE}:{self._settings.security}"
-            defaults |= self._security.broker_config(advertised.host)
+            defaults |= self.security.broker_config(advertised.host)
         if CONTROL in listeners:
             defaults["control.plane.listener.name"] = CONTROL
         if (rack := self._settings.rack_of(node)) is not None:

@@ -28,7 +28,6 @@ from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.cluster.usage_errors import session_to_close
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import stop_all
-from pytest_kcontroller.infra.kafka.broker import property_text
 from pytest_kcontroller.infra.kafka.security import AUTHORIZER, Security
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
@@ -340,10 +339,9 @@ class RealCluster(BaseCluster):
     def session_timeout_ms(self) -> int:
         return self._kind.session_timeout_ms
 
-    @cached_property
+    @property
     def security(self) -> Security:
-        config = {name: property_text(value) for name, value in self.settings.config.items()}
-        return Security(self.settings.security, config, self.host.work / "security")
+        return self._kind.security
 
     @cached_property
     def _registrants(self) -> set[int]:

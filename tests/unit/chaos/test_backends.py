@@ -10,9 +10,10 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
+from kcontroller_chaos.campaign.needs import needs_of
 from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS
+from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS, OPTIONAL
 from pytest_kcontroller.cluster.hosts.docker.host import DockerHost
 from pytest_kcontroller.cluster.hosts.docker.network import proxy_server_choice
 from pytest_kcontroller.cluster.hosts.local import LocalHost
@@ -38,13 +39,17 @@ def campaign(tmp_path: Path, text: str) -> Campaign:
     return load_campaign(file)
 
 
+def optional_needs(campaign):
+    return tuple(need for need in needs_of(campaign) if need in OPTIONAL)
+
+
 def test_a_campaign_needs_what_its_faults_need(tmp_path: Path) -> None:
     kill, hold = '[[faults]]\nkind = "kill"\nat_s = 1\n', '[[faults]]\nkind = "hold"\nat_s = 1\n'
-    assert campaign(tmp_path, kill).needs == ()
-    assert campaign(tmp_path, kill + hold).needs == (HOLDS,)
-    assert campaign(tmp_path, '[[faults]]\nkind = "kill"\nwhen = "write:2"\n').needs == (CRASH_POINTS,)
+    assert optional_needs(campaign(tmp_path, kill)) == ()
+    assert optional_needs(campaign(tmp_path, kill + hold)) == (HOLDS,)
+    assert optional_needs(campaign(tmp_path, '[[faults]]\nkind = "kill"\nwhen = "write:2"\n')) == (CRASH_POINTS,)
     generated = '[generator]\nfaults = ["hold", "kill"]\nevery_s = [1, 2]\ncrash_points = 0.5\n'
-    assert campaign(tmp_path, generated).needs == (CRASH_POINTS, HOLDS)
+    assert optional_needs(campaign(tmp_path, generated)) == (CRASH_POINTS, HOLDS)
 
 
 def test_missing_capability_error_names_the_backends_that_have_it() -> None:

@@ -9,7 +9,9 @@ import pytest
 
 from kcontroller_chaos.backends import backend
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
+from kcontroller_chaos.campaign.needs import needs_of
 from kcontroller_chaos.evaluation.verdict import evaluate_history
+from pytest_kcontroller.cluster.capabilities import OPTIONAL
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.history import PROCESS_EXITED
 
@@ -30,7 +32,7 @@ def test_loads_a_program(tmp_path: Path) -> None:
     assert campaign.program is not None
     assert campaign.program.command == (sys.executable, "-c", "pass", "--zk", "{zk}", "--id", "{id}")
     assert str(campaign.program.ready) == "znode:/my/members/{id}"
-    assert campaign.needs == ()
+    assert not needs_of(campaign).keys() & OPTIONAL
 
 
 @pytest.mark.slow
