@@ -91,7 +91,7 @@ def test_written_test_fails_in_another_project_until_the_bug_is_fixed(project: P
     shutil.copy(project / shrunk["test"], other)
     shutil.copy(project / "mine.py", other)
     failed = run_pytest(other)
-    assert " 1 failed in " in failed.stdout and f"violated: {shrunk['plain_name']}" in failed.stdout, failed.stdout
+    assert " 1 failed in " in failed.stdout and f"violated: {shrunk['invariant']}" in failed.stdout, failed.stdout
 
     fix = "return None"
     (other / "mine.py").write_text(SELECTOR.replace("raise ZeroDivisionError", fix))
