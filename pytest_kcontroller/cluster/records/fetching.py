@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import InitVar, dataclass
-from typing import TYPE_CHECKING
+from dataclasses import dataclass
 
 from pytest_kcontroller.cluster.records.client import NO_EPOCH
 from pytest_kcontroller.cluster.records.connections import Connection
@@ -39,20 +38,7 @@ MAX_BYTES = 2**20
 
 
 @dataclass(frozen=True, kw_only=True)
-class WithHeaders:
-    """Gives a record `headers`. For compatibility they are not a field, so `==`, `hash` and `astuple` ignore them."""
-
-    if TYPE_CHECKING:
-        headers: Headers = ()
-    else:
-        headers: InitVar[Headers] = ()
-
-        def __post_init__(self, headers: Headers) -> None:
-            object.__setattr__(self, "headers", headers)
-
-
-@dataclass(frozen=True, kw_only=True)
-class ConsumedRecord(WithHeaders):
+class ConsumedRecord:
     """A record that was read from a partition. `leader_epoch` is the epoch in which it was appended."""
 
     topic: str
@@ -62,6 +48,7 @@ class ConsumedRecord(WithHeaders):
     value: bytes | None
     leader_epoch: int
     timestamp_ms: int
+    headers: Headers = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
