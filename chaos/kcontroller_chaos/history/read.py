@@ -41,11 +41,8 @@ class History:
     log_error: str | None = None
     operation_source: Iterable[Operation] = field(default=(), repr=False)
     """What `operations` iterates over, once per call: a file reader, or a list in a test."""
-    schema: int = 6
-    """The schema in which the run was written, or 0 for 0.1.0. Events of a later schema are missing, whatever happened.
-
-    The default is the schema of 0.4.0, so that a newer invariant expects no newer events in a history that a test builds.
-    """
+    schema: int = SCHEMA
+    """The schema in which the run was written, or 0 for 0.1.0. Events of a later schema are missing, whatever happened."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "events", tuple(map(with_codes, self.events)))  # for events that a test built
@@ -173,7 +170,7 @@ def build_history(
 ) -> History:
     """Builds a history from events in any order, as if they had been read from files."""
     ordered = map(as_line, sorted(events, key=_ORDER))
-    return History(tuple(ordered), cut, log_error, operations, SCHEMA)
+    return History(tuple(ordered), cut, log_error, operations)
 
 
 def import_txn_log(run: Path, start: RunStart, cache: TxnCache | None = None) -> int:
