@@ -98,3 +98,11 @@ def test_the_suggested_target_leads_a_partition_that_is_written():
     with pytest.raises(UsageError) as raised:
         load(text + FAULT + 'kind = "kill"\n')
     assert "leader-of:orders-0" in raised.value.hint
+
+
+def test_only_a_file_that_repeats_a_run_has_the_plugin_defaults_of_1_3():
+    text = HEAD + 'cluster = { plugin_defaults = "1.3" }\n'
+    with pytest.raises(UsageError, match="a new campaign cannot have the defaults of an earlier release"):
+        load(text)
+    assert load(text, stored=True).cluster.plugin_defaults == "1.3"
+    assert load(text, name=copy_name(text.encode())).cluster.plugin_defaults == "1.3"
