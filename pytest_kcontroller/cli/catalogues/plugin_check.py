@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import os
 from dataclasses import asdict, replace
 from functools import partial
 from itertools import cycle
@@ -106,7 +105,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.testing.strategy_rules import StrategyRules
     from pytest_kcontroller.utils.text import printable
 
-    _accept_broker_racks(args)
+    _check_rack_mode(args.racks)
     plugins = load_plugins(args.plugin)
     choice = arguments.choice_with_options(args.name, args.option)
     args.name = choice["name"]
@@ -158,16 +157,10 @@ def _preload() -> None:
         from pytest_kcontroller.cli.catalogues import plugin_verdict  # noqa: F401
 
 
-def _accept_broker_racks(args: argparse.Namespace) -> None:
-    """Takes a value of `--racks` for one of `--broker-racks` if it is a file or has pairs, as for `rebalance`."""
-    if args.racks in _RACK_MODES:
-        return
-    is_file = os.path.exists(args.racks)  # noqa: PTH110 - Path.exists raises if the text is too long for a file name
-    if not is_file and not clean_pasted(args.racks).lstrip()[:1].isdigit():
+def _check_rack_mode(mode: str) -> None:
+    if mode not in _RACK_MODES:
         hint = f"use {', '.join(_RACK_MODES)}; --broker-racks takes the brokers' racks, and --rack-names their names"
-        raise UsageError(f"{args.racks!r} is neither a mode nor a file", where="--racks", hint=hint)
-    args.broker_racks = [*args.broker_racks, args.racks]
-    args.racks = "auto"
+        raise UsageError(f"{mode!r} is not a mode", where="--racks", hint=hint)
 
 
 def _split(texts: list[str]) -> list[str]:

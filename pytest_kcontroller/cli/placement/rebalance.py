@@ -47,7 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = (
         "racks, such as 1=a,2=b, or a file with such pairs or the output of kafka-broker-api-versions; may be repeated"
     )
-    parser.add_argument("--racks", "--broker-racks", action="append", default=[], metavar="RACKS", help=text)
+    parser.add_argument("--racks", action="append", default=[], metavar="RACKS", help=text)
     text = "output of kafka-log-dirs --describe, for the partition sizes and the brokers' load; may be repeated"
     parser.add_argument("--log-dirs", action="append", type=arguments.nonempty_path, metavar="FILE", help=text)
     text = "new file for the plan (default: stdout, with the summary on stderr)"

@@ -271,7 +271,7 @@ def test_kafkas_list_may_have_a_broker_without_replicas(capsys):
 def test_plugins_check_says_why_a_dead_broker_has_no_rack(capsys):
     export(live=(1, 3, 4))
 
-    assert main(["plugins", "check", "striped", "--layout", "topics.txt", "--racks", "racks.txt"]) == 2
+    assert main(["plugins", "check", "striped", "--layout", "topics.txt", "--broker-racks", "racks.txt"]) == 2
     assert "broker 2 is down" in capsys.readouterr().err
 
 
