@@ -179,7 +179,7 @@ class Tree:
     def _offline_suffix(self, node: int) -> str:
         return "" if node in self.brokers else f": node {node} is not registered"
 
-    def event(self) -> ZkTree:
+    def event(self) -> ZkTree | KraftTree:
         """Returns the snapshot as a history event."""
         return (KraftTree if self.is_kraft else ZkTree)(
             controller=self.controller,

@@ -7,12 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import ModuleType, NoneType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
-from kcontroller_chaos.history import kraft, transactions
+from kcontroller_chaos.history import transactions
 from pytest_kcontroller.model.history import (
     broker,
     controller,
     engine,
     faults,
+    kraft,
     node,
     plugins,
     preference,

@@ -93,7 +93,9 @@ def _noticed_mode(kind: Kind) -> str:
 
 
 def _suggested_s(campaign: Campaign) -> int:
-    limits_s = [getattr(campaign.thresholds, limit.name) for limit in campaign.limits if limit.name in OUTAGE_LIMITS]
+    limits_s: list[float] = [
+        getattr(campaign.thresholds, limit.name) for limit in campaign.limits if limit.name in OUTAGE_LIMITS
+    ]
     return math.ceil(min([*limits_s, campaign.duration_s])) + _MARGIN_S
 
 

@@ -80,8 +80,8 @@ def _outage_events(history: History, witness: Witness, partition: str, from_us: 
     """Returns the outage's faults, and the first expiries and writes of the partition's state during it."""
     facts = facts_of(history)
     faults: list[Event] = [event for event in history.of(FaultApplied) if event["fault"] in witness["faults"]]
-    expiries = [txn for txn in history.txns if txn["type"] == "close-session" and not txn.get("cxid")]
-    changes = [facts.txns[change.write.zxid] for change in facts.states if str(change.tp) == partition]
+    expiries: list[Event] = [txn for txn in history.txns if txn["type"] == "close-session" and not txn.get("cxid")]
+    changes: list[Event] = [facts.txns[change.write.zxid] for change in facts.states if str(change.tp) == partition]
     during = [[txn for txn in txns if from_us <= txn["t_us"] <= to_us] for txns in (expiries, changes)]
     return [event for events in (faults, *during) for event in events[:MAX_NODES]]
 

@@ -34,7 +34,7 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.base import gather_all
-from pytest_kcontroller.cluster.capabilities import CONTROL_LINKS, DATA_LINKS, PEERS, ZNODES
+from pytest_kcontroller.cluster.capabilities import CONTROL_LINKS, DATA_LINKS, PEERS, ZNODES, Capability
 from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.infra.timing import cpu_wait_s, scaled
 
@@ -151,7 +151,7 @@ class FlapControl(Flap):
     mode = "control"
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
-    needs = (PEERS, CONTROL_LINKS)
+    needs: ClassVar[tuple[Capability[object], ...]] = (PEERS, CONTROL_LINKS)
     plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()

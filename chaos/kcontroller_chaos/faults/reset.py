@@ -36,6 +36,7 @@ from pytest_kcontroller.cluster.capabilities import (
     REPORTS,
     ZNODES,
     ZOOKEEPER_BYTES,
+    Capability,
 )
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -115,7 +116,7 @@ class ResetControl(Reset):
     mode = "control"
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
-    needs = (PEERS, CONTROL_LINKS)
+    needs: ClassVar[tuple[Capability[object], ...]] = (PEERS, CONTROL_LINKS)
     plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Any
 
 from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps
 from kcontroller_chaos.history.transactions import txn_event
@@ -18,8 +18,8 @@ from pytest_kcontroller.infra.kafka.metadata_image import BROKER_RESOURCE, TOPIC
 from pytest_kcontroller.infra.kafka.metadata_log import CONTROLLER_ID, DIRECTORY, MetadataLog
 from pytest_kcontroller.infra.kafka.metadata_records import UNKNOWN
 from pytest_kcontroller.model.cluster import TopicPartition, TopicState
-from pytest_kcontroller.model.history import KraftTree, ZkTree, encoded, line_of
-from pytest_kcontroller.model.history.event import About, HistoryEvent, Rank, Writer, event
+from pytest_kcontroller.model.history import KraftBatch, KraftTree, ZkTree, encoded, line_of
+from pytest_kcontroller.model.history.event import Writer
 from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.zookeeper import znodes
 from pytest_kcontroller.zookeeper.config_znodes import (
@@ -37,20 +37,6 @@ _CONTROLLER_SESSION = 1 << 40
 """Above every offset, and so above the id of every broker's session."""
 _CONFIG_KINDS = {TOPIC_RESOURCE: TOPIC_CONFIGS, BROKER_RESOURCE: BROKER_CONFIGS}
 _ASSIGNMENT = frozenset(("replicas", "adding", "removing"))
-
-
-@event
-class KraftBatch(HistoryEvent):
-    """An atomic change in the KRaft controller's own log, which serves as independent evidence."""
-
-    kind = "kraft.batch"
-    writer = Writer.KRAFT
-    rank = Rank.HIDDEN
-    time_ms: Annotated[int, About("the controller's wall-clock time", unit="milliseconds since 1970")]
-    records: Annotated[
-        list[dict[str, Any]],
-        About("those about brokers, topics and configs, each with its `offset`, its `type` in Kafka, and its fields"),
-    ]
 
 
 class Restatement:
@@ -172,7 +158,7 @@ def import_metadata_log(run: Path, start: RunStart) -> None:
     (run / "history" / f"{KRAFT}.jsonl").write_text("".join(lines), encoding="utf-8", newline="\n")
 
 
-def restate(events: Iterable[Mapping[str, Any]]) -> tuple[list[Mapping[str, Any]], str | None]:
+def restate(events: Iterable[dict[str, Any]]) -> tuple[list[dict[str, Any]], str | None]:
     """Returns the stored events of a KRaft cluster as the analysis reads them, and why they cannot be trusted, if so."""
     stored = [{**line, "kind": ZkTree.kind} if line["kind"] == KraftTree.kind else line for line in events]
     added, error = _transactions(stored)

@@ -67,13 +67,13 @@ def client_effects(history: History, results: Iterable[WriteResult]) -> list[Cli
     quiet = [write for write in writes if write not in disturbed]
 
     effects = []
-    for fault, its in during.items():
-        errors = _errors(history, fault, its)
+    for fault, results in during.items():
+        errors = _errors(history, fault, results)
         baseline = _latencies_us(quiet[: _count_before(quiet, began_us[fault])][-BASELINE_WRITES:])
         effect = ClientEffect(
             fault=fault,
-            errors=errors if its or errors else None,
-            slowest_us=max(_latencies_us(its), default=None),
+            errors=errors if results or errors else None,
+            slowest_us=max(_latencies_us(results), default=None),
             before_us=median_low(baseline) if baseline else None,
         )
         effects.append(effect)
