@@ -12,7 +12,7 @@ from kcontroller_chaos.history.committed import read_all
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE
-from pytest_kcontroller.cluster.nodes import kafka
+from pytest_kcontroller.cluster.nodes.kafka import nodes as kafka
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session

@@ -99,8 +99,8 @@ class RealCluster(BaseCluster):
         """
         kind = kind or (BuiltinNodes if settings.program is None else ProgramNodes)
         if settings.controllers:
-            from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
-            from pytest_kcontroller.cluster.nodes.kafka_controlled import ControlledKafkaNodes
+            from pytest_kcontroller.cluster.nodes.kafka.controlled import ControlledKafkaNodes
+            from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
 
             check_controllers(settings, on_kafka=issubclass(kind, KafkaNodes))
             kind = ControlledKafkaNodes

@@ -14,7 +14,7 @@ import pytest
 from kcontroller_chaos.search import RunSpec, run
 from pytest_kcontroller import KCluster, KController
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka.inspection import check_available

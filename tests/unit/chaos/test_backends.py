@@ -17,7 +17,7 @@ from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS, OPTIONA
 from pytest_kcontroller.cluster.hosts.docker.host import DockerHost
 from pytest_kcontroller.cluster.hosts.docker.network import proxy_server_choice
 from pytest_kcontroller.cluster.hosts.local import LocalHost
-from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError

@@ -9,7 +9,7 @@ import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.controllers import check_controllers
-from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.cluster.tree import PartitionInfo, Tree, report_mismatch, unknown_leader
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError

@@ -10,7 +10,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.runner.run import cluster_settings
 from kcontroller_chaos.search import RunSpec
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cluster.nodes.kafka_internal_topics import TOPICS
+from pytest_kcontroller.cluster.nodes.kafka.internal_topics import TOPICS
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.kafka.broker import internal_topic_settings

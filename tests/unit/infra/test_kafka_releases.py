@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.jvm.fetchers import pom

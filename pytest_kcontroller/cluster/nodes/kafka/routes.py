@@ -9,8 +9,8 @@ from pathlib import Path
 from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.cluster.hosts.base import Machine
 from pytest_kcontroller.cluster.network.links import Links
-from pytest_kcontroller.cluster.nodes import kafka_relay
 from pytest_kcontroller.cluster.nodes.base import NodeContext
+from pytest_kcontroller.cluster.nodes.kafka import relay as kafka_relay
 from pytest_kcontroller.cluster.nodes.program.relays import RelayProcess
 from pytest_kcontroller.cluster.nodes.program.route_table import NodeAddresses
 from pytest_kcontroller.cluster.nodes.program.sources import check_supported

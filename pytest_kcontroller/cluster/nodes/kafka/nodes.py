@@ -25,9 +25,9 @@ from pytest_kcontroller.cluster.hosts.base import Machine
 from pytest_kcontroller.cluster.hosts.docker.machine import HostNetworkMachine
 from pytest_kcontroller.cluster.network.links import SECURE_PLANE
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
-from pytest_kcontroller.cluster.nodes.kafka_internal_topics import create_on_demand
-from pytest_kcontroller.cluster.nodes.kafka_processes import CommandNode, ImageNode, JarsNode, KafkaNode
-from pytest_kcontroller.cluster.nodes.kafka_routes import ListenerRelays, named_address, write_hosts
+from pytest_kcontroller.cluster.nodes.kafka.internal_topics import create_on_demand
+from pytest_kcontroller.cluster.nodes.kafka.processes import CommandNode, ImageNode, JarsNode, KafkaNode
+from pytest_kcontroller.cluster.nodes.kafka.routes import ListenerRelays, named_address, write_hosts
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
 from pytest_kcontroller.infra.kafka.broker import (

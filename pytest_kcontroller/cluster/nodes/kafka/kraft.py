@@ -14,8 +14,8 @@ from pytest_kcontroller.cluster.hosts.kraft import KraftHost
 from pytest_kcontroller.cluster.kraft_settings import check_kraft_settings
 from pytest_kcontroller.cluster.network.child import describe_exit
 from pytest_kcontroller.cluster.nodes.base import NodeContext
-from pytest_kcontroller.cluster.nodes.kafka import INTER_BROKER, KafkaNodes
-from pytest_kcontroller.cluster.nodes.kafka_routes import write_hosts
+from pytest_kcontroller.cluster.nodes.kafka.nodes import INTER_BROKER, KafkaNodes
+from pytest_kcontroller.cluster.nodes.kafka.routes import write_hosts
 from pytest_kcontroller.infra.jvm.environment import jvm_environment
 from pytest_kcontroller.infra.kafka.broker import JVM
 from pytest_kcontroller.infra.kafka.credentials import SCRAM_MECHANISMS, USER

@@ -22,7 +22,7 @@ from pytest_kcontroller.cluster.base import NodeTable, gather_all
 from pytest_kcontroller.cluster.contract import CLIENT_PLANE, DATA_PLANE
 from pytest_kcontroller.cluster.nodes.base import NodeContext
 from pytest_kcontroller.cluster.nodes.builtin import START_S, BuiltinNode, NodeControl, introduce_to, node_settings
-from pytest_kcontroller.cluster.nodes.kafka import CLIENT, PROBE_S, KafkaNodes
+from pytest_kcontroller.cluster.nodes.kafka.nodes import CLIENT, PROBE_S, KafkaNodes
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
