@@ -32,6 +32,10 @@ BAD_IMPORTS = {
         "kcontroller_chaos/analysis/clients/records/ledger.py",
         "import kcontroller_chaos.analysis.clients.applications.progress",
     ),
+    "The node, the faults and the core analysis import no optional folder": (
+        "kcontroller_chaos/faults/kill.py",
+        "import pytest_kcontroller.infra.kafka.releases",
+    ),
     "No cycle between packages or modules": (
         "pytest_kcontroller/wire/frames.py",
         "import pytest_kcontroller.wire.server",

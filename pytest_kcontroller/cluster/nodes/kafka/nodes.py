@@ -2,7 +2,7 @@
 
 A broker registers one address for all its peers, but each link needs its own proxy. So a JVM that the harness starts
 registers a host name, and has a hosts file that maps each name to the proxy of that link. A command or an image registers
-the address of a relay instead (kafka_relay.py). Clients use a separate listener, which advertises the proxy of the client
+the address of a relay instead (relay.py). Clients use a separate listener, which advertises the proxy of the client
 link.
 
 From Kafka 2.2, the controller has its own listener, so the listener between brokers is the `data` plane. In older

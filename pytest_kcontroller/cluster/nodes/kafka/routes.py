@@ -10,7 +10,7 @@ from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.cluster.hosts.base import Machine
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.cluster.nodes.base import NodeContext
-from pytest_kcontroller.cluster.nodes.kafka import relay as kafka_relay
+from pytest_kcontroller.cluster.nodes.kafka import relay
 from pytest_kcontroller.cluster.nodes.program.relays import RelayProcess
 from pytest_kcontroller.cluster.nodes.program.route_table import NodeAddresses
 from pytest_kcontroller.cluster.nodes.program.sources import check_supported
@@ -18,7 +18,7 @@ from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.model.cluster import Address
 
 PLANES = (CONTROL_PLANE, DATA_PLANE)
-"""In the order of kafka_relay.CONTROL_PORT and DATA_PORT."""
+"""In the order of relay.CONTROL_PORT and DATA_PORT."""
 
 
 def named_address(links: Links, node: int, plane: str) -> Address:
@@ -46,7 +46,7 @@ def _host_name(node: int, plane: str) -> str:
 
 
 class ListenerRelays(RelayProcess):
-    """Runs kafka_relay.py, for nodes that need not be JVMs. The constructor raises EnvironmentFailure if it cannot."""
+    """Runs relay.py, for nodes that need not be JVMs. The constructor raises EnvironmentFailure if it cannot."""
 
     def __init__(self, context: NodeContext, nodes: Mapping[int, SupervisedNode]) -> None:
         super().__init__(context, nodes)
@@ -57,13 +57,13 @@ class ListenerRelays(RelayProcess):
             advertised = tuple(self._host.links.advertised(node, plane) for plane in PLANES)
             self._table.nodes[node] = NodeAddresses(advertised[0], (), advertised)
         self._publish()
-        await self._spawn([kafka_relay.__name__, str(self._table_file)])
+        await self._spawn([relay.__name__, str(self._table_file)])
 
     @property
     def separate_planes(self) -> bool | None:
         """Whether the controller uses the control listener. None until it has connected to a broker."""
         log = self._log.read_text(errors="replace")
-        return True if kafka_relay.SEPARATE in log else False if kafka_relay.SHARED in log else None
+        return True if relay.SEPARATE in log else False if relay.SHARED in log else None
 
     def _publish(self) -> None:
         links = self._host.links
