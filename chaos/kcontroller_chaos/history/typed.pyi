@@ -288,6 +288,14 @@ class KraftBatchLine(Line):
 
 class KraftTreeLine(Line):
     kind: ReadOnly[Literal["kraft.tree"]]
+    controller: ReadOnly[int | None]
+    controller_owner: ReadOnly[str | None]
+    epoch: ReadOnly[int]
+    brokers: ReadOnly[list[int]]
+    partitions: ReadOnly[list[Mapping[str, Any]]]
+    deleting: ReadOnly[list[str]]
+    electing: ReadOnly[list[str]]
+    requested: ReadOnly[Mapping[str, list[int]]]
 
 class LeaderAnsweredLine(Line):
     kind: ReadOnly[Literal["leader.answered"]]
@@ -664,6 +672,14 @@ class ZkStateLine(Line):
 
 class ZkTreeLine(Line):
     kind: ReadOnly[Literal["zk.tree"]]
+    controller: ReadOnly[int | None]
+    controller_owner: ReadOnly[str | None]
+    epoch: ReadOnly[int]
+    brokers: ReadOnly[list[int]]
+    partitions: ReadOnly[list[Mapping[str, Any]]]
+    deleting: ReadOnly[list[str]]
+    electing: ReadOnly[list[str]]
+    requested: ReadOnly[Mapping[str, list[int]]]
 
 class ZkTxnLine(Line):
     kind: ReadOnly[Literal["zk.txn"]]
