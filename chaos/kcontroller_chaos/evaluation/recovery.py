@@ -109,9 +109,11 @@ def elections(history: History) -> list[Election]:
         node_name, _, _ = event["writer"].partition(".")
         failovers[event["epoch"], node_name] = event["t_us"]
 
+    if history.is_kraft:  # its one controller is never replaced
+        return []
     facts = facts_of(history)
     result: list[Election] = []
-    for change in () if history.is_kraft else facts.changes:
+    for change in facts.changes:
         if not isinstance(change, ControllerChange):
             continue
         write = change.write

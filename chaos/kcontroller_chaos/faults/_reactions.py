@@ -12,7 +12,7 @@ from contextlib import suppress
 from kcontroller_chaos.faults._links import RETRY_US
 from kcontroller_chaos.faults._outages import zookeeper_was_down
 from kcontroller_chaos.injection import Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
@@ -39,13 +39,15 @@ async def wait_reaction(on: Injection, reaction: Awaitable[Evidence], timeout_s:
 async def wait_session_end(on: Injection, *, by_client: bool) -> Evidence:
     """Waits until a broker's session is closed (`by_client`) or expires. A program's may end in any way, or go on.
 
-    A broker cannot close its session while ZooKeeper is down, so an expiry then stands for the close.
+    A broker cannot close its session while ZooKeeper is down, so an expiry then stands for the close. So it does on Kafka 4,
+    whose log shows no difference for a broker that leads no partition.
     """
     if not on.cluster.has(BROKERS):
         return await wait_reaction(on, wait_session_outcome(on), expiry_s(on))
     if by_client:
         await on.feed.wait(lambda e: on.is_close(e, by_client=True) or on.is_close(e, by_client=False), since=on.since)
-        by_client = on.closed(by_client=True) is not None or not zookeeper_was_down(on.feed, since=on.since)
+        must_close = on.cluster.has(ZNODES) and not zookeeper_was_down(on.feed, since=on.since)
+        by_client = must_close or on.closed(by_client=True) is not None
     return await on.wait_closed(by_client=by_client)
 
 

@@ -102,7 +102,7 @@ class ZkTxn(HistoryEvent):
         if self.type == "create-session":
             return f"unfences {broker}"
         if self.type == "close-session":
-            return f"fences {broker}, {'which has shut down' if self.cxid else 'whose session has expired'}"
+            return f"fences {broker}, which has shut down" if self.cxid else f"fences {broker}"
         ops = sorted(self.accepted, key=lambda op: (_partition(op) != focus.partition, _partition(op) is None))
         changes = list(dict.fromkeys(filter(None, map(_describe_kraft_change, ops))))
         return abridge(changes, limit=MAX_OPS_SHOWN) or "starts"

@@ -61,7 +61,9 @@ def _check_response(response: ElectLeadersResponse, *, is_optional: bool) -> Non
         raise UsageError(
             f"the controller rejected the election: {ErrorCode(response.error_code).name}", hint="try again"
         )
-    for topic in () if is_optional else response.replica_election_results:
+    if is_optional:
+        return
+    for topic in response.replica_election_results:
         for result in topic.partition_result:
             if result.error_code not in (ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED):
                 reason = result.error_message or ErrorCode(result.error_code).name

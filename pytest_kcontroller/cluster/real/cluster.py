@@ -356,8 +356,9 @@ class RealCluster(BaseCluster):
 
     async def tree(self) -> Tree:
         tree = await super().tree()
-        for node in tree.brokers if AUTHORIZER in self.settings.config else ():
-            await self.broker_owner(node)
+        if AUTHORIZER in self.settings.config:
+            for node in tree.brokers:
+                await self.broker_owner(node)
         return tree
 
     def session(self, node: int) -> NodeSession | None:

@@ -33,7 +33,9 @@ class KraftSettings(BrokerSettings):
         A wiped directory keeps its id. With a new one, a partition whose last replica it had would stay offline.
         """
         BrokerSettings.write(self)
-        for directory in self.log_directories if self.id != CONTROLLER_ID else ():
+        if self.id == CONTROLLER_ID:
+            return
+        for directory in self.log_directories:
             file = directory / "meta.properties"
             if not (file.exists() or directory.is_file()):  # a file stands for a failed directory
                 directory.mkdir(parents=True, exist_ok=True)

@@ -11,8 +11,10 @@ import pytest
 from confluent_kafka import Consumer, Producer
 
 from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.runner.run import Options, run_once
-from pytest_kcontroller.errors import NotOnThisBackend
+from pytest_kcontroller.cluster.support import KRAFT
+from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
 
 pytestmark = pytest.mark.jvm
 
@@ -111,6 +113,33 @@ def test_the_history_has_kafkas_own_leaders(kcluster, chaos, kafka_release, rele
     kcluster.wait_until_converged(timeout_s=60)
     kcluster.check(nothing_lost=True)
     assert in_history(kcluster) == described_by_kafka(kcluster, kafka_release, release)
+
+
+ON_KAFKA_4 = [
+    fault
+    for kind in load_catalogue().kinds.values()
+    for fault in kind.classes
+    if set(fault.needs) <= set(KRAFT) and not fault.needs_program and not fault.on_zookeeper
+]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.timeout(1800)
+@on_kafka_4(log_dirs=2)
+def test_every_fault_that_is_not_refused_is_observed_and_healed(kcluster, chaos):
+    """After the first faults, node 0 leads nothing. Kafka's log then shows its shutdown like an expiry."""
+    kcluster.create_topic("orders", partitions=3, replication_factor=3, config={"min.insync.replicas": 2})
+    failures = {}
+    for fault in ON_KAFKA_4:
+        kcluster.produce("orders", ["a", "b", "c"])
+        try:
+            with chaos.fault(fault.kind, mode=fault.mode, target=0) as injected:
+                injected.observed()
+        except KControllerError as error:
+            failures[fault.kind, fault.mode] = str(error)
+        kcluster.wait_until_converged(timeout_s=90)
+    assert failures == {}
+    kcluster.check(nothing_lost=True)
 
 
 LOSSY = """

@@ -65,8 +65,9 @@ class KraftNodes(KafkaNodes):
         scratch.mkdir()
         tool = Tool(name="kafka.tools.StorageTool", version=settings.version, java=settings.java, jars=self._jars)
         arguments = ["format", "-t", CLUSTER_ID, "--config", str(settings.properties_file)]
-        for mechanism in SCRAM_MECHANISMS if has_sasl(self._settings.security) else ():
-            arguments += ["--add-scram", f"{mechanism}=[name={USER},password={self.security.credentials.password}]"]
+        if has_sasl(self._settings.security):
+            for mechanism in SCRAM_MECHANISMS:
+                arguments += ["--add-scram", f"{mechanism}=[name={USER},password={self.security.credentials.password}]"]
         await tool.run(arguments, scratch)
 
         name = "the KRaft controller"
