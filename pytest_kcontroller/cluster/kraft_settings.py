@@ -27,5 +27,8 @@ def check_kraft_settings(settings: ClusterSettings, where: str = "") -> None:
     if "broker.session.timeout.ms" in settings.config:
         what = "faults and waits depend on the Kafka setting 'broker.session.timeout.ms'"
         raise NotOnThisBackend(what, where=where, hint="set `session_timeout_ms` of the cluster instead")
+    if settings.log_dirs > 1:  # its metadata log does not have the notifications that show a failed directory
+        what = "a broker of Kafka 4 can have only one log directory here"
+        raise NotOnThisBackend(what, where=where, hint="remove `log_dirs`, or use Kafka 3.9.1")
     if CONTROLLER_ID in settings.possible_ids:
         raise NotOnThisBackend(f"{CONTROLLER_ID} is the KRaft controller's id", where=where, hint="use other node ids")

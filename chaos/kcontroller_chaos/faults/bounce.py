@@ -21,7 +21,7 @@ from kcontroller_chaos.faults._processes import (
 )
 from kcontroller_chaos.faults._reactions import expiry_s, wait_session_end
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, ZNODES
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
@@ -51,9 +51,12 @@ at_s = 2
         await on.cluster.launch(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Checks in ZooKeeper's log that a broker's new session was created before the old one expired."""
+        """Checks in ZooKeeper's log that a broker's new session was created before the old one expired.
+
+        A KRaft controller logs nothing of the new process until then.
+        """
         ended = await wait_exit(on, SIGKILLED)
-        if not on.cluster.has(BROKERS):
+        if not on.cluster.has(BROKERS) or not on.cluster.has(ZNODES):
             expiry = await wait_session_end(on, by_client=False) if affects_session(on) else {}
             return exit_evidence(ended) | expiry | {"restarted": True}
         if not affects_session(on):

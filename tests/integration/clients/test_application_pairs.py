@@ -19,6 +19,7 @@ pytestmark = pytest.mark.exhaustive
 
 APPLICATIONS = Path(__file__).parents[2] / "data" / "applications"
 EXIT_STATUS = {"held": 0, "violated": 1, "unknown": 4}
+ON_KAFKA_4 = ("abort-without-rewind", "commit-on-close", "failed-commit", "overtaking-commit", "unchecked-flush")
 
 
 class Pair(NamedTuple):
@@ -28,6 +29,7 @@ class Pair(NamedTuple):
     backend: str
     verdict: str
     invariant: str
+    release: str = "3.9.1"
 
 
 PAIRS = [
@@ -42,11 +44,12 @@ PAIRS = [
     Pair("quiet-exit", "process", "unknown", "producers-recover"),  # a finished batch job exits in the same way
     Pair("unchecked-flush", "process", "violated", "acknowledged-records-survive"),
 ]
+PAIRS += [pair._replace(backend="kafka", release="4.4.0") for pair in PAIRS if pair.name in ON_KAFKA_4]
 
 
 def build_case(pair: Pair):
     marks = [pytest.mark.jvm] if pair.backend == "kafka" else []
-    return pytest.param(pair, id=pair.name, marks=marks)
+    return pytest.param(pair, id=f"{pair.name}-{pair.release}" if pair.backend == "kafka" else pair.name, marks=marks)
 
 
 def copy_application(name: str, variant: str, directory: Path) -> None:
@@ -59,11 +62,13 @@ def copy_application(name: str, variant: str, directory: Path) -> None:
 @pytest.mark.parametrize("pair", [build_case(pair) for pair in PAIRS])
 def test_only_the_correct_twin_holds(pair, variant, tmp_path, request):
     if pair.backend == "kafka":
-        request.getfixturevalue("kafka_release")("3.9.1")  # skips the test if the release is unavailable
+        request.getfixturevalue("kafka_release")(pair.release)  # skips the test if the release is unavailable
     copy_application(pair.name, variant, tmp_path)
     expected = pair.verdict if variant == "buggy" else "held"
 
     arguments = ["campaign", "run", "campaign.toml", "--backend", pair.backend]
+    if pair.backend == "kafka":
+        arguments += ["--kafka-release", pair.release]
     done = run_kcontroller(*arguments, cwd=tmp_path, timeout=scaled(280))
 
     output = done.stdout + done.stderr

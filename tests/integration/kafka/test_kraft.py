@@ -119,13 +119,15 @@ ON_KAFKA_4 = [
     fault
     for kind in load_catalogue().kinds.values()
     for fault in kind.classes
-    if set(fault.needs) <= set(KRAFT) and not fault.needs_program and not fault.on_zookeeper
+    if set(fault.needs) <= set(KRAFT)
+    and fault.min_cluster_nodes <= 3
+    and not (fault.needs_program or fault.on_zookeeper)
 ]
 
 
 @pytest.mark.exhaustive
 @pytest.mark.timeout(1800)
-@on_kafka_4(log_dirs=2)
+@on_kafka_4()
 def test_every_fault_that_is_not_refused_is_observed_and_healed(kcluster, chaos):
     """After the first faults, node 0 leads nothing. Kafka's log then shows its shutdown like an expiry."""
     kcluster.create_topic("orders", partitions=3, replication_factor=3, config={"min.insync.replicas": 2})
@@ -138,7 +140,7 @@ def test_every_fault_that_is_not_refused_is_observed_and_healed(kcluster, chaos)
         except KControllerError as error:
             failures[fault.kind, fault.mode] = str(error)
         kcluster.wait_until_converged(timeout_s=90)
-    assert failures == {}
+    assert not failures, str(failures)
     kcluster.check(nothing_lost=True)
 
 

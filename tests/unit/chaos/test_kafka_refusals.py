@@ -67,6 +67,11 @@ def test_a_gate_has_the_session_timeout_of_the_release_that_runs(checked, in_fil
     assert checked(f"{GATE}cluster = {{ {in_file} }}", **options).cluster.session_timeout_ms == timeout_ms
 
 
+def test_kafka_4_has_one_log_directory(checked):
+    with pytest.raises(NotOnThisBackend, match="remove `log_dirs`"):
+        checked("cluster.log_dirs = 2", kafka_release="4.4.0")
+
+
 def test_a_generator_needs_no_targets_on_kafka_4(checked):
     assert checked(GENERATOR, kafka_release="4.4.0").generator.targets == ("leader", "random")
 
