@@ -19,7 +19,7 @@ pytestmark = pytest.mark.exhaustive
 
 APPLICATIONS = Path(__file__).parents[2] / "data" / "applications"
 EXIT_STATUS = {"held": 0, "violated": 1, "unknown": 4}
-ON_KAFKA_4 = ("abort-without-rewind", "commit-on-close", "failed-commit", "overtaking-commit", "unchecked-flush")
+ON_KAFKA_4 = ("abort-without-rewind", "commit-on-close", "failed-commit", "overtaking-commit", "full-queue")
 
 
 class Pair(NamedTuple):
