@@ -5,8 +5,10 @@ from __future__ import annotations
 import tomllib
 from pathlib import Path
 
+from kcontroller_chaos.campaign.defaults import as_new_file, copy_name
 from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.campaign.toml_format import document_lines
+from kcontroller_chaos.search.spec import RunSpec
 
 SIM = "--kc-backend=sim"
 HEAD = '[campaign]\nname = "x"\nduration_s = 2\n[cluster]\nnodes = 1\n[[topics]]\nname = "t"\n'
@@ -30,3 +32,9 @@ def shrunk_text(text):
 def campaign_of(duration_s, tables):
     text = f'[campaign]\nname = "paced"\nduration_s = {duration_s}\n{tables}'
     return parse_campaign(text.encode(), Path("paced.toml"))
+
+
+def copy_in_report(text, recorded=None):
+    """Returns the spec of a report's copy of a stored campaign. `recorded` are the defaults of its run."""
+    content = as_new_file(text.encode(), Path("campaign.toml"), recorded or {})
+    return RunSpec(campaign=content.decode(), file=copy_name(content))

@@ -14,7 +14,12 @@ from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.catalogue.key import parameters
-from pytest_kcontroller.cluster.capabilities import ENSEMBLE_LINK_CAPABILITIES, PEERS, PROGRAM_CAPABILITIES
+from pytest_kcontroller.cluster.capabilities import (
+    ENSEMBLE_LINK_CAPABILITIES,
+    PEERS,
+    PROGRAM_CAPABILITIES,
+    WITHOUT_KRAFT,
+)
 from pytest_kcontroller.errors import UsageError
 
 Table = dict[str, Any]
@@ -31,7 +36,9 @@ FAULTS = {
     kind.name if fault.mode is None else f"{kind.name}:{fault.mode}": fault
     for kind in CATALOGUE.kinds.values()
     for fault in kind.classes
-    if all(needed in (*PROGRAM_CAPABILITIES, *ENSEMBLE_LINK_CAPABILITIES, PEERS) for needed in fault.needs)
+    if all(
+        needed in (*PROGRAM_CAPABILITIES, *WITHOUT_KRAFT, *ENSEMBLE_LINK_CAPABILITIES, PEERS) for needed in fault.needs
+    )
 }
 """Every fault that a service supports outside containers."""
 WIPE = "zookeeper_wipe"

@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster.capabilities import (
     ENSEMBLE_LINK_CAPABILITIES,
     PEERS,
     PROGRAM_CAPABILITIES,
+    WITHOUT_KRAFT,
     Capability,
 )
 from pytest_kcontroller.cluster.process_choice import MAIN, NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT
@@ -33,7 +34,8 @@ def kinds_for(document: Mapping[str, Any], catalogue: Catalogue) -> list[str]:
     """Returns the fault kinds that this file could use. With `[system]`, it assumes that the program knows its peers."""
     if not isinstance(system := document.get("system"), Mapping):
         return [name for name, kind in catalogue.kinds.items() if not kind.classes[0].needs_program]
-    has = (*PROGRAM_CAPABILITIES, PEERS, *((CONTAINERS,) if "image" in system else ENSEMBLE_LINK_CAPABILITIES))
+    hosted = (CONTAINERS,) if "image" in system else ENSEMBLE_LINK_CAPABILITIES
+    has = (*PROGRAM_CAPABILITIES, *WITHOUT_KRAFT, PEERS, *hosted)
     return [name for name, kind in catalogue.kinds.items() if kind.fits(lambda needed: needed in has)]
 
 

@@ -52,7 +52,8 @@ class Controller:
     def __post_init__(self) -> None:
         """Raises UsageError for an invalid source."""
         if self.source is not None:
-            parse_source(self.source)
+            if parse_source(self.source).is_kraft:
+                raise UsageError(f"{self.name} has no ZooKeeper mode", hint="use Kafka 3.9 or older")
             if self.mutant is not None:
                 raise UsageError(f"{self.name} has no mutants", hint="use a mutant only with the built-in controller")
 

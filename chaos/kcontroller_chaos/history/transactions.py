@@ -93,7 +93,7 @@ class ZkTxn(HistoryEvent):
         return [op for op in self.ops if isinstance(op, dict)] if isinstance(self.ops, list) else []
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        if self.restated:
+        if self.restated is True:
             return self._as_in_kraft(focus)
         return f"{self._summary(focus)}; zxid {_hex(self.zxid)}"
 

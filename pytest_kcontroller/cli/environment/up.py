@@ -66,7 +66,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         choices=PROTOCOLS,
         default=PLAINTEXT,
         metavar="PROTOCOL",
-        help="for the clients of --backend kafka: SSL, SASL_PLAINTEXT or SASL_SSL (default: %(default)s)",
+        help="for the clients of Kafka's brokers: SSL, SASL_PLAINTEXT or SASL_SSL (default: %(default)s)",
     )
     arguments.add_plugin_choices(parser)
     server_options.add_arguments(parser)

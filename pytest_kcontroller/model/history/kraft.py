@@ -14,6 +14,7 @@ class KraftBatch(HistoryEvent):
     kind = "kraft.batch"
     writer = Writer.KRAFT
     rank = Rank.HIDDEN
+    text = "the controller logs a change"
     time_ms: Annotated[int, About("the controller's wall-clock time", unit="milliseconds since 1970")]
     records: Annotated[
         list[dict[str, Any]],

@@ -24,6 +24,7 @@ LATER = {
     "layout_configs": True,
     "plugin_defaults": "2.0",
     "probe": True,
+    "rate": 1,
     "request_timeout_s": 3,
     "retry_same_leader": True,
     "session_timeout_ms": 2000,
@@ -38,7 +39,7 @@ KILL = """
 campaign = { name = "kill", duration_s = 6 }
 topics = [{ name = "orders", partitions = 3, replication_factor = 3 }]
 faults = [{ kind = "kill", target = "controller", at_s = 1, duration_s = 4 }]
-workload = [{ kind = "produce", rate = 1 }]
+workload = [{ kind = "produce" }]
 """
 PLACEMENT = """
 campaign = { name = "placement", duration_s = 3 }
@@ -122,7 +123,7 @@ def final_state(directory):
 
 def test_a_changed_default_has_its_former_value_in_the_table():
     released = {"nodes": 3, "log_dirs": 1, "zookeeper": 1, "assignment_fallback": False}
-    released |= {"plugin_limit_s": 1.0, "controllers": 0}
+    released |= {"plugin_limit_s": 1.0, "controllers": 0, "security": "PLAINTEXT"}
     current = {key.name: key.default for key in keys.CLUSTER.keys if key.default not in (None, {}, [])}
     assert {name: value for name, value in current.items() if name not in former.DEFAULTS} == released
     assert LATER.keys() == former.DEFAULTS.keys()

@@ -107,8 +107,8 @@ def test_errors_without_a_fetcher_or_a_usable_cache(
         match=r"cannot fetch Kafka 3.9.1: neither Maven nor the package jgo is installed\n.*KCONTROLLER_KAFKA_JARS",
     ):
         get()
-    with pytest.raises(UsageError, match="has no ZooKeeper mode"):
-        get("4.1.0")
+    with pytest.raises(UsageError, match="is too new"):
+        get("5.1.0")
     (tmp_path / "cache").write_text("a file")
     write_script(maven, "exit 1")
     with pytest.raises(EnvironmentFailure, match=r"cannot write Kafka 3.9.1 to the cache"):

@@ -54,11 +54,12 @@ def test_a_campaign_needs_what_its_faults_need(tmp_path: Path) -> None:
 
 def test_missing_capability_error_names_the_backends_that_have_it() -> None:
     bare = dataclasses.replace(backends.BACKENDS[0], name="bare", capabilities=())
-    bare.check_has(())
+    bare.check_has({})
     with pytest.raises(NotOnThisBackend) as caught:
-        bare.check_has((HOLDS,), where="x.toml")
+        bare.check_has({HOLDS: "the fault hold"}, where="x.toml")
     assert str(caught.value) == (
-        "x.toml: backend 'bare' does not support hold points (pausing a node's task at a named point)\n"
+        "x.toml: backend 'bare' does not support hold points (pausing a node's task at a named point), "
+        "which the fault hold needs\n"
         f"  -> use backend {' or '.join(each.name for each in backends.BACKENDS if HOLDS not in each.lacks)}"
     )
 

@@ -341,7 +341,7 @@ KEYS = {
     "campaign": "name duration_s overtime_s seeds delay_s allow_overlap concurrent_topics default_loss_limit",
     "cluster": "nodes controllers racks layout layout_configs log_dirs zookeeper session_timeout_ms assignment selectors "
     "plugin_limit_s strict_policies kafka_compat kafka_release config timed_invariants assignment_fallback "
-    "plugin_defaults",
+    "plugin_defaults security",
     "generator": "faults every_s lasting_s max_concurrent heal_before_end_s targets admin swarm crash_points "
     "follow_ups episodes quiet_s",
     "thresholds": "faults_applied operations_ok invariants_exercised choices_differed may_be_unused "

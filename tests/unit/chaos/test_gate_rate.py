@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.campaign.defaults import as_new_file
 from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.errors import NotOnThisBackend
+from tests.tools.campaign_texts import copy_in_report
 from tests.tools.named_rows import table
 
 LIMIT = "max_longest_outage_s = 40"
@@ -54,8 +54,9 @@ def test_a_stored_run_and_its_copy_keep_their_rate():
 
     assert rate(data, stored=True) == 5
     assert rate(data, stored=True, defaults=recorded) == 0.4
-    assert rate(as_new_file(data, Path("gate.toml"), {})) == 5
-    assert rate(as_new_file(data, Path("gate.toml"), recorded)) == 0.4
+    for defaults, expected in (({}, 5), (recorded, 0.4)):
+        (producer,) = copy_in_report(data.decode(), defaults).load_campaign().client_workloads
+        assert producer.workload.rate == expected
 
 
 def test_only_a_simulation_runs_thousands_of_producers():

@@ -57,7 +57,11 @@ def test_the_parser_and_the_schema_accept_kafkas_acks(acks: str) -> None:
         (f"{TOPICS}{PRODUCE}rate = 0\n", "11: `workload.rate`", "less than 0.01"),
         (f"{TOPICS}{PRODUCE}at_s = 1\n", "11: `workload.at_s`", "produce has no key `at_s`"),
         (f'{TOPICS}{PRODUCE}topic = "c"\n', "11: `workload.topic`", "not one of [[topics]]"),
-        (f"{TOPICS}{PRODUCE}clients = 51\n", "10: `workload.kind`", "204 clients; the limit is 200"),
+        (
+            f'{TOPICS}[[workload]]\nkind = "consume"\nclients = 51\n',
+            "10: `workload.kind`",
+            "204 clients; the limit is 200",
+        ),
         (f'{TOPICS}[[workload]]\nkind = "producer"\n', "10: `workload.kind`", "did you mean `produce`"),
         (f"{TOPICS}{PRODUCE}{DELETE_B}", "15: `workload.topic`", "deletes the topic 'b', which the workload produce-0"),
         (PRODUCE, "5: `workload.kind`", "add [[topics]]"),

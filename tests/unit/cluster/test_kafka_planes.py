@@ -20,7 +20,7 @@ def test_data_links_need_the_control_plane_listener(version: str, separate: bool
 
 def test_backend_rejects_data_links_on_an_old_release(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(RELEASE_VARIABLE, "2.1.1")
-    backends.backend("kafka").check_has([PEERS])
-    backends.backend("process").check_has([DATA_LINKS])
+    backends.backend("kafka").check_has({PEERS: "a fault"})
+    backends.backend("process").check_has({DATA_LINKS: "a fault"})
     with pytest.raises(NotOnThisBackend, match=r"Kafka 2\.1\.1 have no data links"):
-        backends.backend("kafka").check_has([PEERS, DATA_LINKS])
+        backends.backend("kafka").check_has({PEERS: "a fault", DATA_LINKS: "a fault"})

@@ -44,7 +44,7 @@ def test_accepted(config: dict[str, object]) -> None:
     ("config", "message"),
     [
         ({"log.dir": "/x"}, "the harness owns the Kafka setting 'log.dir': it manages"),
-        ({"port": 1}, "must pass through its plaintext proxy"),
+        ({"port": 1}, "must pass through its proxy"),
         ({"listener.name.client.advertised.listeners": ""}, "the harness owns"),
         ({"listener.name.external.max.connections": 1}, "no listener 'external'"),
         ({"log.retension.ms": 1}, "did you mean `log.retention.ms`?"),
@@ -111,8 +111,8 @@ def test_option_overrides_campaign_key_and_environment(monkeypatch: pytest.Monke
     specs = (replace(spec, kafka_release="2.4.1"), spec, replace(spec, campaign=HEAD))
     releases = [cluster_settings(one.load_campaign(), one).kafka_release for one in specs]
     assert [KAFKA.load().versions("image", one)["kafka"] for one in releases] == ["2.4.1", "2.8.2", "3.0.2"]
-    with pytest.raises(UsageError, match=r"`cluster\.kafka_release`: '4\.0\.0' has no ZooKeeper mode"):
-        replace(spec, campaign=spec.campaign.replace("2.8.2", "4.0.0")).load_campaign()
+    with pytest.raises(UsageError, match=r"`cluster\.kafka_release`: '5\.0\.0' is too new"):
+        replace(spec, campaign=spec.campaign.replace("2.8.2", "5.0.0")).load_campaign()
 
 
 @pytest.mark.parametrize(

@@ -64,7 +64,7 @@ def test_pom_lists_all_artifacts() -> None:
 @pytest.mark.parametrize(
     ("version", "expected"),
     [
-        ("4.0.0", "has no ZooKeeper mode"),
+        ("5.0.0", "is too new"),
         ("0.9.0.1", "is too old"),
         ("3.9", "is not a Kafka version"),
         ("latest", "is not a Kafka version"),

@@ -62,7 +62,7 @@ def test_parses_each_form(text: str, kind: str, value: str) -> None:
     ("text", "expected"),
     [
         ("jar:libs", "is not a Kafka version or source"),
-        ("kafka:4.0.0", "has no ZooKeeper mode"),
+        ("kafka:5.0.0", "is too new"),
         ("3.9.1-../x", "is not a Kafka version"),
         ("jars:", "names no directory"),
         ("image: ", "names no image"),
@@ -127,10 +127,10 @@ def test_features_follow_the_classes_and_not_the_version(tmp_path: Path) -> None
     write_jar(tmp_path / "new", "0.1-acme", KafkaConfig="controlPlaneListenerName", ReplicaManager="LogDirFailure")
     write_jar(tmp_path / "old", "3.9.1", KafkaConfig="", ReplicaManager="")
     write_jar(tmp_path / "kraft", "3.9.1", KafkaRaftServer="x")
-    backends.backend("kafka").check_has([DATA_LINKS], release=f"jars:{tmp_path}/new")
+    backends.backend("kafka").check_has({DATA_LINKS: "a fault"}, release=f"jars:{tmp_path}/new")
     check_log_dirs(parse_source(f"jars:{tmp_path}/new"), 2)
     with pytest.raises(NotOnThisBackend, match="have no data links"):
-        backends.backend("kafka").check_has([DATA_LINKS], release=f"jars:{tmp_path}/old")
+        backends.backend("kafka").check_has({DATA_LINKS: "a fault"}, release=f"jars:{tmp_path}/old")
     with pytest.raises(NotOnThisBackend, match="halt when any log directory fails"):
         check_log_dirs(parse_source(f"jars:{tmp_path}/old"), 2)
     with pytest.raises(UsageError, match="has no ZooKeeper mode"):

@@ -55,7 +55,7 @@ def test_setting_names_appear_in_no_other_module() -> None:
             any(name in source for name in names)
             and file.name != "kafka_config.py"
             and not file.is_relative_to(PACKAGE / "infra" / "kafka")
-            and not file.match("cluster/nodes/kafka*")
+            and not file.match("cluster/nodes/kafka/*")
         ):
             tree = ast.parse(source)
             literals = {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}

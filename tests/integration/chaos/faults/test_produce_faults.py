@@ -13,7 +13,6 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.audit.leader.report import RESPONSES
-from kcontroller_chaos.campaign.defaults import as_new_file
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.faults._counted import MAX_COUNT, PRODUCE_WAIT_S
@@ -30,7 +29,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.node import produce_faults
 from pytest_kcontroller.runtime.holds import AFTER_APPEND
 from pytest_kcontroller.wire.errors import ErrorCode
-from tests.tools.campaign_texts import shrunk_text
+from tests.tools.campaign_texts import copy_in_report, shrunk_text
 from tests.tools.tiers import exhaustive_except
 
 pytestmark = pytest.mark.simulated
@@ -256,8 +255,7 @@ def test_only_a_new_fault_on_produce_with_an_end_has_no_limit() -> None:
     assert counts(replace(stored, defaults=new.load_campaign().defaults)) == counts(new)
 
     shrunk = RunSpec(campaign=shrunk_text(text))
-    copy_in_report = RunSpec(campaign=as_new_file(text.encode(), Path("campaign.toml"), {}).decode())
-    for of_earlier_release in (stored, shrunk, copy_in_report):
+    for of_earlier_release in (stored, shrunk, copy_in_report(text)):
         assert counts(of_earlier_release) == [1, 1, 2, 1]
 
 

@@ -43,7 +43,7 @@ NOT_DRAWN = {
         "thresholds.choices_differed",
     },
     "it changes no run": {"thresholds.may_be_unused"},
-    "it needs Kafka's brokers": {"cluster.controllers", "target coordinator-of"},
+    "it needs Kafka's brokers": {"cluster.controllers", "cluster.security", "target coordinator-of"},
     "random times reach the same moments": {
         "workload.when",
         "when converged",

@@ -273,7 +273,7 @@ def test_a_replaced_leader_that_clients_can_reach_gets_a_note(faults, limits, pe
 def test_a_gate_names_the_timeouts_that_are_shorter_than_kafkas(session, keys, limits, named):
     text = spec_of(producer(**keys), **limits).campaign.replace("session_timeout_ms = 18000", session)
 
-    notes = short_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1), simulated=True)
+    notes = short_timeout_notes(RunSpec(campaign=text).load_campaign().for_seed(1), simulated=True, kraft=False)
 
     assert re.findall(r"\w+ timeout of \d+ s", "".join(notes)) == named
 

@@ -16,7 +16,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredSchedule
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
-from tests.tools.campaign_texts import SHRUNK_COMMENT, shrunk_text
+from tests.tools.campaign_texts import SHRUNK_COMMENT, copy_in_report, shrunk_text
 from tests.tools.stored_runs import sample_of
 
 CATALOGUE = load_catalogue()
@@ -105,14 +105,14 @@ def test_a_new_campaign_with_a_former_fault_gets_its_replacement(place, name, cu
 @places
 @pytest.mark.parametrize(("name", "current"), former.FAULTS.items())
 def test_a_copy_of_a_stored_campaign_is_valid_as_new_input(place, name, current):
-    copy = as_new(as_new_file(place(name).encode(), Path("campaign.toml"), {}).decode())
+    copy = copy_in_report(CAMPAIGN + place(name)).load_campaign()
     assert current in copy.fault_names
     assert (copy.cluster.plugin_defaults, copy.cluster.strict_policies) == ("1.3", False)
 
 
 def test_a_copy_of_a_stored_gate_keeps_its_short_timeouts_and_its_moment():
     gate = CAMPAIGN + KILL + '[thresholds]\nmax_longest_outage_s = 10\n[[workload]]\nkind = "produce"\n'
-    copy = RunSpec(campaign=as_new_file(gate.encode(), Path("campaign.toml"), {}).decode()).load_campaign()
+    copy = copy_in_report(gate).load_campaign()
     (producer,) = copy.client_workloads
     assert (copy.cluster.session_timeout_ms, producer.workload.request_timeout_s, copy.spread_s) == (3000, 0, 0)
 

@@ -33,7 +33,7 @@ def test_events_and_rows_have_the_declared_keys(declared_keys: dict[str, set[str
             continue
         name = type(event).__name__
         seen.add(name)
-        optional = {"error", "ops"} if name == "ZkTxn" else set()
+        optional = {"error", "ops", "restated"} if name == "ZkTxn" else set()
         assert set(line) | optional == declared_keys[f"{name}Line"]
         if isinstance(event, Batch):
             assert all(set(row) == declared_keys[f"{name}Row"] for row in rows(line))
