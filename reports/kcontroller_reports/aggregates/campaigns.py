@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from kcontroller_chaos.campaign.builtin import PREFIX
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 
 _BETWEEN = " · "
 

@@ -18,7 +18,7 @@ from kcontroller_reports.aggregates.coverage import coverage_matrix
 from kcontroller_reports.aggregates.current import current_campaigns, has_several_campaigns
 from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME, Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.origins import Owners
 from kcontroller_reports.aggregates.history.query import build_history
 from kcontroller_reports.aggregates.history.stored_failures import example_runs

@@ -92,7 +92,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
         "setup",
         "info.system IS NOT NULL AS is_service",
         "info.versions.kafka IS NOT NULL AS is_apache_kafka",
-        "info.versions.kafka IS NOT NULL AND info.versions.zookeeper IS NULL AS is_kraft",
+        "coalesce(info.versions.kafka LIKE '4.%' AND info.versions.zookeeper IS NULL, false) AS is_kraft",
         "result.outages.*",
         "transform(result.outages.longest, o -> coalesce(o.fault, '')) AS ids",
         "result.client_effects",

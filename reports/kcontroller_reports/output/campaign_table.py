@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.current import current_campaigns
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
 from kcontroller_reports.aggregates.programs import Writes

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage
 from kcontroller_reports.formatting import milliseconds, shorten
 from kcontroller_reports.output.table import Cell

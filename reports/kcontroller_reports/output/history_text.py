@@ -7,7 +7,7 @@ from dataclasses import replace
 from itertools import repeat
 from typing import Final
 
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
 from kcontroller_reports.aggregates.history.values import (
     CommitRange,

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_reports.aggregates.current import current_setups
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import fault_name, seconds, shorten, with_plain_options, with_setup

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from os.path import commonprefix
 
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.formatting import shorten
 
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES
 from kcontroller_chaos.analysis.clients.records.terms import UNEXPLAINED
 from kcontroller_chaos.evaluation.figures import ANOMALY_WORDS
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.programs import Writes
 from kcontroller_reports.aggregates.records import Records
 from kcontroller_reports.aggregates.summary import Summary

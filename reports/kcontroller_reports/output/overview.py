@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from itertools import chain
 
 from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from kcontroller_chaos.analysis.breaches import rule_label
 from kcontroller_reports.aggregates.current import current_setups
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls, added_calls
 from kcontroller_reports.aggregates.sites import parse_site
 from kcontroller_reports.aggregates.summary import Summary

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.summary import Setup
 
 _BETWEEN = " · "

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.outages import OutageCoverage
 from pytest_kcontroller.utils.wording import abridge
 

@@ -199,8 +199,8 @@ def test_overview_has_verdicts_causes_and_replay_commands(
         "VERDICT  1 of 5 runs violated · 1 environment · 2 held · 1 did not finish",
         "FAILURES  2 open failures.",
         "  campaign  runs                                               longest outage  lost records",
-        "  smoke     1 of 4 runs environment, 2 held, 1 did not finish    not measured  not measured",
         "  zombie    1 of 1 run violated                                  not measured  not measured",
+        "  smoke     1 of 4 runs environment, 2 held, 1 did not finish    not measured  not measured",
         "  1. no-older-epoch-write",
         "     Found: epoch 1 at zxid 0x2f",
         "     Also violated: converges",
@@ -584,10 +584,10 @@ def test_counts_the_runs_that_met_each_limit(mixed_report: Report) -> None:
     limits = mixed_report.summary.limits
 
     assert [dataclasses.astuple(one)[2:] for one in limits] == [
-        ("faults_applied", 2, 6, 4, 1, 0, 1, 0, 1, 1),
-        ("invariants_exercised", 2, 6, 0, 0, 0, 1, 5, None, None),
-        ("max_records_lost", 0, 6, 0, 0, 0, 1, 5, None, None),
-        ("max_recovery_ms", 500, 6, 1, 1, 1, 2, 1, 900, 1800),
+        ("faults_applied", 2, 6, 4, 1, 0, 1, 0, 1, 1, False),
+        ("invariants_exercised", 2, 6, 0, 0, 0, 1, 5, None, None, False),
+        ("max_records_lost", 0, 6, 0, 0, 0, 1, 5, None, None, False),
+        ("max_recovery_ms", 500, 6, 1, 1, 1, 2, 1, 900, 1800, False),
     ]
 
 

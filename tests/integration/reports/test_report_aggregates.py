@@ -181,16 +181,16 @@ def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path)
     found = summarize_outages(read_rows(spark, find_sources(spark, [tmp_path])))
 
     assert rows(found.by_fault) == [
-        ("process", None, 0, 0, 7, True, "a-1"),
-        ("process", "kill", 3, 2, 50, False, "a-2"),
-        ("process", "pause", 3, 1, 0, False, None),
-        ("sim", "partition:all", 1, 0, None, False, None),
+        ("process", None, 0, 0, 7, True, "a-1", False, (), 0, 0, (), None, None),
+        ("process", "kill", 3, 2, 50, False, "a-2", False, (), 0, 0, (), None, None),
+        ("process", "pause", 3, 1, 0, False, None, False, (), 0, 0, (), None, None),
+        ("sim", "partition:all", 1, 0, None, False, None, False, (), 0, 0, (), None, None),
     ]
     assert rows(found.coverage) == [
-        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False, (None, 0.5, 30), (None, 6)),
-        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True, (None,), (None,)),
-        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False, (None,), (None,)),
-        ("sim", 1, False, 0, None, 0, None, 0, (), False, (None,), (None,)),
+        ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False, False, (None, 0.5, 30), (None, 6)),
+        ("process · Kafka 3.9.1", 1, False, 0, None, 0, None, 0, (), True, False, (None,), (None,)),
+        ("process · program mine", 1, True, 0, None, 1, 1_000_000, 0, (), False, False, (None,), (None,)),
+        ("sim", 1, False, 0, None, 0, None, 0, (), False, False, (None,), (None,)),
     ]
 
 
@@ -406,23 +406,23 @@ LIMIT_RUNS = [
 def test_limits_are_counted_by_campaign_and_bound(summary):
     limits = [(*astuple(row)[1:], row.result) for row in summary.limits if row.limit == "max_wait_ms"]
     assert limits == [
-        ("limits", "max_wait_ms", 50, 5, 1, 1, 1, 1, 1, 70, 130, "missed"),
-        ("limits", "max_wait_ms", 100, 2, 1, 0, 0, 1, 0, 80, None, "unknown"),
-        ("limits-2", "max_wait_ms", 50, 1, 0, 0, 1, 0, 0, 55, 55, "known"),
-        ("limits-3", "max_wait_ms", 50, 1, 0, 0, 0, 0, 1, None, None, "not measured"),
+        ("limits", "max_wait_ms", 50, 5, 1, 1, 1, 1, 1, 70, 130, False, "missed"),
+        ("limits", "max_wait_ms", 100, 2, 1, 0, 0, 1, 0, 80, None, False, "unknown"),
+        ("limits-2", "max_wait_ms", 50, 1, 0, 0, 1, 0, 0, 55, 55, False, "known"),
+        ("limits-3", "max_wait_ms", 50, 1, 0, 0, 0, 0, 1, None, None, False, "not measured"),
     ]
 
 
 def test_minimum_is_met_at_its_bound_and_its_worst_value_is_the_lowest(summary):
     assert rows(summary.limits, campaign="limits", is_minimum=True) == [
-        ("limited", "limits", "faults_applied", 2, 7, 5, 1, 0, 0, 1, 1, 1)
+        ("limited", "limits", "faults_applied", 2, 7, 5, 1, 0, 0, 1, 1, 1, False)
     ]
 
 
 def test_every_minimum_has_a_row(summary):
     assert rows(summary.limits, campaign="minimums") == [
-        ("limited", "minimums", "choices_differed", 5, 4, 1, 1, 0, 1, 1, 4, 4),
-        ("limited", "minimums", "invariants_exercised", 2, 4, 1, 1, 0, 1, 1, 0, 0),
+        ("limited", "minimums", "choices_differed", 5, 4, 1, 1, 0, 1, 1, 4, 4, False),
+        ("limited", "minimums", "invariants_exercised", 2, 4, 1, 1, 0, 1, 1, 0, 0, False),
     ]
 
 
@@ -479,18 +479,18 @@ CLIENT_RUNS = [
 
 def test_run_with_several_causes_of_loss_counts_once(summary):
     assert rows(summary.records) == [
-        ("process", 3, 123, 9, {"b": 7, "a": 2}, 1, 2_500_000),
-        ("sim", 1, 8, 0, {}, 0, None),
+        ("process", 3, 123, 9, {"b": 7, "a": 2}, 1, 2_500_000, 0, 0, {}),
+        ("sim", 1, 8, 0, {}, 0, None, 0, 0, {}),
     ]
     assert list(summary.records[0].lost_by_cause) == ["b", "a"]
 
 
 def test_unfinished_failover_counts_as_infinitely_long_and_a_kept_leader_as_none(summary):
     assert rows(summary.service.failovers) == [
-        ("process", "locks", "kill", 3, 1, 1, 30, None, None, inf),
-        ("process", "locks", "kill:main", 1, 0, 0, None, None, None, 9),
-        ("process", "locks-2", "kill", 1, 0, 0, None, None, None, 5),
-        ("sim", "locks", "kill", 1, 0, 0, None, None, None, 4),
+        ("process", "locks", "kill", 3, 1, 1, 30, None, None, inf, None),
+        ("process", "locks", "kill:main", 1, 0, 0, None, None, None, 9, None),
+        ("process", "locks-2", "kill", 1, 0, 0, None, None, None, 5, None),
+        ("sim", "locks", "kill", 1, 0, 0, None, None, None, 4, None),
     ]
 
 

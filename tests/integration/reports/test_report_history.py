@@ -402,5 +402,8 @@ def test_records_are_summed_per_setup_and_cause(rows: Rows) -> None:
 
     lossy = with_records("a", 3, 0.5, x=1, y=2), with_records("a", 4, 2.0, y=4), with_records("a", None)
     found = sum_records(rows([*lossy, run("a", None, 1), with_records("b", 0), run("c", None, 1)]))
-    assert found == (Records("a", 3, 300, 7, {"y": 6, "x": 1}, 1, 2_000_000), Records("b", 1, 100, 0, {}, 0, None))
+    assert found == (
+        Records("a", 3, 300, 7, {"y": 6, "x": 1}, 1, 2_000_000, 0, 0),
+        Records("b", 1, 100, 0, {}, 0, None, 0, 0),
+    )
     assert list(found[0].lost_by_cause) == ["y", "x"]

@@ -263,9 +263,15 @@ def with_keys_of(expected: Any, actual: Any) -> Any:
     return actual
 
 
+def without_plain_name(entry: dict[str, Any]) -> dict[str, Any]:
+    """Up to 2.0.0, this key repeated the name of an invariant."""
+    return {key: value for key, value in entry.items() if key != "plain_name"}
+
+
 def released_summary(directory: Path) -> Any:
     """The summary that a release wrote for its store, with the current names of invariants and only its best history."""
-    summary = by_invariant(json.loads(current_text((directory / "expected-summary.json").read_text())))
+    text = current_text((directory / "expected-summary.json").read_text())
+    summary = by_invariant(json.loads(text, object_hook=without_plain_name))
     history = summary["history"]
     by_setup = {key: history.pop(key) for key in ("origins", "gone") if key in history}
     history.pop("by_setup_key", None)

@@ -31,7 +31,10 @@ print(json.dumps({"given": given}))
 time.sleep(600)
 """
 CLAIMS = """
-import json, os, time
+import json, os, sys, time
+from kazoo.client import KazooClient
+
+KazooClient(sys.argv[1]).start()
 
 for claim in ("leads", "follows"):
     print(json.dumps({claim: os.environ["TOKEN_LOCK"]}), flush=True)
@@ -129,9 +132,10 @@ def test_a_guessed_secret_that_is_a_lock_changes_no_claim(project, kc_system):
     lock = "/app/refresh-lock"
     Path("node.py").write_text(CLAIMS)
 
-    with kc_system("{python} node.py {zk}", nodes=1, env={"TOKEN_LOCK": lock}, ready="log:follows") as system:
-        system.wait_until(lambda: len(system.history.of("program.said")) == 2)
-        said = [event["said"] for event in system.history.of("program.said")]
+    command = ["{python}", str(Path("node.py").absolute()), "{zk}"]
+    system = kc_system(command, nodes=1, env={"TOKEN_LOCK": lock}, ready="log:follows")
+    system.wait_for_message(0, follows=lock)
+    said = [event["said"] for event in system.history if event["kind"] == "program.said"]
 
     assert said == [{"leads": lock}, {"follows": lock}]
 

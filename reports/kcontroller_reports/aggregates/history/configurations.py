@@ -10,7 +10,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 
 from kcontroller_reports.aggregates.flags import Flags, passed_flags
-from kcontroller_reports.aggregates.history.groups import Group, grouped
+from kcontroller_reports.aggregates.grouping import grouped
+from kcontroller_reports.aggregates.history.groups import Group
 from kcontroller_reports.formatting import without_options
 
 

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.runner.provenance import web_url
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.sites import bug_key, parse_site
 
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 Seed = tuple[str, int, int]
 """A campaign, a seed's number and the hash of its schedule. With another schedule, it is another seed."""
 
@@ -145,13 +143,6 @@ def is_shared_name(campaign: Sequence[Group]) -> bool:
         if len(files) > 1 and len(texts) > 1:
             return True
     return False
-
-
-def grouped(items: Iterable[V], key: Callable[[V], K]) -> dict[K, list[V]]:
-    groups = defaultdict[K, list[V]](list)
-    for item in items:
-        groups[key(item)].append(item)
-    return dict(groups)
 
 
 def last_url(groups: Iterable[Group], url: Callable[[Group], str | None]) -> str | None:

@@ -7,9 +7,10 @@ from dataclasses import replace
 from typing import Literal
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.edits import EditedEpisode, edited_episode
 from kcontroller_reports.aggregates.history.episodes import Episode, Evidence, episodes_of, seed_numbers, state_of
-from kcontroller_reports.aggregates.history.groups import FailureKey, Group, Seed, grouped, last_url
+from kcontroller_reports.aggregates.history.groups import FailureKey, Group, Seed, last_url
 from kcontroller_reports.aggregates.history.revisions import Revisions
 from kcontroller_reports.aggregates.history.spellings import is_same_source
 from kcontroller_reports.aggregates.history.values import (

@@ -18,7 +18,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.campaign.seeds import format_seeds, parse_seeds
 from kcontroller_chaos.runner.provenance import web_url
 from kcontroller_chaos.search.batch_plan import shares
-from kcontroller_reports.aggregates.history.groups import grouped
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.values import Missing
 
 BATCH_US = 12 * 3600 * 10**6

@@ -6,7 +6,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.history.groups import Group, grouped, last_url
+from kcontroller_reports.aggregates.grouping import grouped
+from kcontroller_reports.aggregates.history.groups import Group, last_url
 from kcontroller_reports.aggregates.history.values import (
     Night,
 )

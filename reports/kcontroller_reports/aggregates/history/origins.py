@@ -8,8 +8,9 @@ from functools import partial
 from pathlib import PurePath
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.configurations import by_configuration
-from kcontroller_reports.aggregates.history.groups import Group, grouped, is_shared_name
+from kcontroller_reports.aggregates.history.groups import Group, is_shared_name
 from kcontroller_reports.aggregates.history.lineage import Lineage
 from kcontroller_reports.aggregates.history.revisions import Revisions
 from kcontroller_reports.aggregates.history.spellings import with_canonical_lines

@@ -7,8 +7,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 
 from kcontroller_chaos.runner.provenance import compare_url
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.ancestry import Ancestry, Tested
-from kcontroller_reports.aggregates.history.groups import Group, grouped, is_shared_name, last_url
+from kcontroller_reports.aggregates.history.groups import Group, is_shared_name, last_url
 from kcontroller_reports.aggregates.history.values import (
     Absence,
     CommitRange,

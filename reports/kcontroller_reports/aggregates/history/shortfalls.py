@@ -16,8 +16,8 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.plugin_calls import untested_strategy
 from kcontroller_chaos.evaluation.usage import OF_ALL_CAMPAIGNS, Kind, Usage, Use, uses_of
 from kcontroller_reports.aggregates.figures import aggregate
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.facts import run_facts
-from kcontroller_reports.aggregates.history.groups import grouped
 from kcontroller_reports.aggregates.history.missing import Command, Part, lacking_runs, latest_commands, part_rows
 from kcontroller_reports.aggregates.history.values import Missing
 from kcontroller_reports.columns import VERDICT, outcome_of

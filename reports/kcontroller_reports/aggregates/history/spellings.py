@@ -12,8 +12,9 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history import code_lines
-from kcontroller_reports.aggregates.history.groups import Group, Seed, Source, grouped
+from kcontroller_reports.aggregates.history.groups import Group, Seed, Source
 from kcontroller_reports.aggregates.sites import bug_key, parse_site
 
 #: Formatters leave a shorter line alone, unless it is deeply indented.

@@ -107,7 +107,7 @@ def test_two_copies_write_through_a_fault_and_the_final_read_is_retried(tmp_path
     assert invoke["t_us"] > max(step["t_us"] for step in written)
     assert (result.path / "logs" / "command-0-final-1.log").read_text() == "no leader yet\n"
     assert history.of("workload.started")[0]["arguments"]["env"] == ["TOKEN"]
-    assert 'TOKEN = "<secret from $TOKEN>"' in (result.path / "campaign.toml").read_text()
+    assert 'TOKEN = "<secret from $KC_SECRET_TOKEN>"' in (result.path / "campaign.toml").read_text()
     assert result.details is not None
     assert not result.details.get("records")
 
