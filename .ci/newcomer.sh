@@ -2,7 +2,7 @@
 #
 # The source has no .git and a space in its path. The user is ordinary, and has no git, Java or Docker engine.
 
-newcomer_python=3.14
+newcomer_python=3.15
 newcomer_id=54321 # needs no account
 newcomer=
 
@@ -39,30 +39,15 @@ use_python() {
   chmod 755 "$newcomer/bin/python3"
 }
 
-use_newest_python() {
-  local program
-  for program in $(type -aP python3.{15..11}); do
-    if use_python "$program"; then return 0; fi
-  done
-  return 1
-}
-
 install_newcomer_python() {
   if use_python "python$newcomer_python"; then return 0; fi
   if have micromamba && create_python "$newcomer/python" "$newcomer_python"; then
     chmod -R a+rX "$newcomer/python"
     if use_python "$newcomer/python/bin/python"; then return 0; fi
   fi
-  if ! use_newest_python; then
-    install python3-venv
-    if ! use_newest_python; then
-      echo ".ci/run: no Python 3.11 or newer is accessible to an ordinary user" >&2
-      echo "  -> install micromamba, or such a Python outside root's home directory" >&2
-      exit 2
-    fi
-  fi
-  echo "== Python $newcomer_python cannot be installed: the two commands run on $(as_newcomer python3 --version)" |
-    tee --append "$log"
+  echo ".ci/run: no Python $newcomer_python is accessible to an ordinary user" >&2
+  echo "  -> install micromamba, or such a Python outside root's home directory" >&2
+  exit 2
 }
 
 # The directory is outside the checkout, which only its owner may be able to read.

@@ -8,7 +8,6 @@ work=$PWD/.ci-work
 tools=$PWD/.tox/ci-tools
 optimized=$tools/optimized-python
 wine=$work/wine
-newest_python=$(sed -n 's/^base_python = python//p' tox.ini)
 dockerd=
 patroni=
 installers=()
@@ -126,11 +125,6 @@ create_python() {
   flock "$work/micromamba.lock" micromamba create --quiet --yes --prefix "$1" --channel conda-forge "${@:3}" "python=$2"
 }
 
-install_newest_python() {
-  create_python "$tools/python" "$newest_python"
-  ln -sf "$tools/python/bin/python$newest_python" "$tools/bin"
-}
-
 install_wine() {
   local missing=()
   have wine || missing+=(wine wine64)
@@ -139,7 +133,7 @@ install_wine() {
 }
 
 install_windows_python() {
-  create_python "$wine/python" 3.12 --platform win-64
+  create_python "$wine/python" 3.15 --platform win-64
   rm "$wine/python/DLLs/_wmi.pyd" # it crashes Wine 8, and Python works without it
 }
 
@@ -198,16 +192,6 @@ require_patroni() {
   export KC_TEST_PATRONI=$patroni
   KC_TEST_REQUIRE+=,patroni
   installers+=(install_patroni)
-}
-
-require_newest_python() {
-  PATH=$PATH:$tools/bin
-  if have "python$newest_python" || have micromamba; then
-    export TOX_SKIP_MISSING_INTERPRETERS=false
-    have "python$newest_python" || installers+=(install_newest_python)
-  else
-    echo ".ci/run: neither Python $newest_python nor micromamba is installed: the tests on that Python are skipped"
-  fi
 }
 
 require_wine() {

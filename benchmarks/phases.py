@@ -108,7 +108,7 @@ class Phases:
             module = importlib.import_module(module_name)
             kind = getattr(module, owner) if owner else module
             old = getattr(kind, attribute)
-        except (ModuleNotFoundError, AttributeError):
+        except ModuleNotFoundError, AttributeError:
             return False
         new = self.wrap(name, old)
         if owner:

@@ -89,7 +89,7 @@ class ForReaders(griffe.Extension):
             if isinstance(parameter.default, griffe.ExprName):
                 try:
                     value = func.modules_collection[parameter.default.canonical_path].value
-                except (KeyError, AttributeError, griffe.AliasResolutionError):
+                except KeyError, AttributeError, griffe.AliasResolutionError:
                     continue  # not an attribute of a loaded package
                 if isinstance(value, str):
                     parameter.default = value

@@ -42,7 +42,7 @@ jobs:
           persist-credentials: false # your plugins and programs must not get the token
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: pip install "${WHEEL}[process]"
       - run: pip install . # your plugin, which its entry point loads
       - uses: actions/cache@v6 # the downloaded jars of ZooKeeper and Kafka
@@ -85,7 +85,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: pip install "${WHEEL}[process,testing]"
       - run: pip install . # your plugin, which its entry point loads
       - uses: actions/cache@v6 # the downloaded jars of ZooKeeper and Kafka
@@ -146,7 +146,7 @@ jobs:
           END
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.12"
+          python-version: "3.15"
       - run: pip install "${WHEEL}[reports]"
       - uses: actions/download-artifact@v8
         with:

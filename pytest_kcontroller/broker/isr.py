@@ -80,7 +80,7 @@ class IsrSender:
         try:
             async with within(None) as self._in_flight:
                 response = await client.request(self._request(pending), timeout_us=self._request_timeout_us)
-        except (ConnectionClosedError, TimeoutError):
+        except ConnectionClosedError, TimeoutError:
             return False
         finally:
             self._in_flight = None

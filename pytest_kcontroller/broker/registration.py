@@ -124,7 +124,7 @@ async def _resolve_existing(store: Store, session: ZkSession, path: str, previou
     if previous_session and znode.stat.ephemeral_owner == previous_session:
         try:
             await store.write_all([Delete(path, znode.stat.version)])
-        except (ConnectionLossError, NoNodeError):
+        except ConnectionLossError, NoNodeError:
             return None
     return None
 
@@ -136,6 +136,6 @@ async def _cluster_id(store: Store, rng: Rng) -> str:
         await store.ensure_paths([CLUSTER_ID.rpartition("/")[0]])
         try:
             await store.write_all([Create(CLUSTER_ID, encode_cluster_id(new))])
-        except (NodeExistsError, ConnectionLossError):
+        except NodeExistsError, ConnectionLossError:
             continue
     return decode_cluster_id(znode.data)

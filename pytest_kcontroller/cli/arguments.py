@@ -189,7 +189,7 @@ def _option_value(key: str, text: str, option: str) -> tuple[Any, str]:
         value, end = json.JSONDecoder().raw_decode(text)
         if separator := _NEXT_OPTION.match(text, end):
             return value, text[separator.end() :]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     if text.startswith(("[", "{", '"')):
         hint = f"""put strings in double quotes, and quote the whole choice for the shell: 'NAME:{key}=["a","b"]'"""
@@ -245,7 +245,7 @@ def key_value(pair: str, option: str, hint: str = "") -> tuple[str, Any]:
         raise UsageError(f"{pair!r} is not KEY=VALUE", where=option, hint=hint)
     try:
         return key, json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return key, text
 
 

@@ -80,7 +80,7 @@ async def _try_register(store: Store, node: int, clock: Clock) -> ElectedEpoch |
                 SetData(CONTROLLER_EPOCH, encode_controller_epoch(epoch), epoch_znode.stat.version),
             ]
         )
-    except (NodeExistsError, BadVersionError, ConnectionLossError):
+    except NodeExistsError, BadVersionError, ConnectionLossError:
         return None
     assert isinstance(stat, Stat)
     return ElectedEpoch(epoch, stat.version)
@@ -94,5 +94,5 @@ async def step_down(store: Store) -> None:
         return
     try:
         await store.write_all([Delete(CONTROLLER)], fence=Fence(epoch.stat.version))
-    except (NoNodeError, FencedError, ConnectionLossError):
+    except NoNodeError, FencedError, ConnectionLossError:
         return

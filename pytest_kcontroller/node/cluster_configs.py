@@ -102,7 +102,7 @@ class ClusterConfigs:
         try:
             async with within(CREATION_TIMEOUT_S):
                 settings = await self._settings(documented=False)
-        except (TimeoutError, ConnectionClosedError):
+        except TimeoutError, ConnectionClosedError:
             for topic in created:
                 topic.configs = []
                 topic.topic_config_error_code = ErrorCode.BROKER_NOT_AVAILABLE

@@ -132,7 +132,7 @@ class ControlServer:
             while line := await reader.readline():
                 writer.write(json.dumps(await self._respond(line), separators=(",", ":")).encode() + b"\n")
                 await writer.drain()
-        except (OSError, ValueError):  # the client disconnected, or the line is too long
+        except OSError, ValueError:  # the client disconnected, or the line is too long
             return
         finally:
             self._clients.remove(writer)

@@ -126,7 +126,7 @@ class Relay:
                 try:
                     async with within(timeout_s):
                         stream = await self._probe(address)
-                except (ConnectionClosedError, TimeoutError):
+                except ConnectionClosedError, TimeoutError:
                     continue
                 self._preferred = broker
                 return broker, address, stream

@@ -22,7 +22,7 @@ def find_module(name: str) -> ModuleSpec | None:
     """Returns the spec of the module that this process has imported under `name`, or would import."""
     try:
         spec = importlib.util.find_spec(name)
-    except (ImportError, ValueError):
+    except ImportError, ValueError:
         return None
     return spec if spec is not None and spec.name == name else None
 

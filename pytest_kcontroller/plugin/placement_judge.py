@@ -103,7 +103,7 @@ def _check_spread(
     except CallTimeoutError as timeout:
         problem += f", and finding out whether allows() permits one needs a higher plugin_limit_s: {timeout}"
         return problem, timeout.limit_s
-    except (ContainedError, SystemExit):  # as for any other exception of `allows`
+    except ContainedError, SystemExit:  # as for any other exception of `allows`
         return problem, 0.0
     return placement_rules.spread_problem(placement, request, excluded), 0.0
 

@@ -7,7 +7,6 @@ nursery keeps a list: tasks are cancelled newest first and awaited one by one.
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Coroutine
 from types import TracebackType
 from typing import Any, Self, TypeVar
@@ -56,7 +55,6 @@ class Nursery:
         cancelled = await self._cancel_tasks()
         self._closed = True
         self._revert_cancellation()
-        await self._consume_stale_cancellation()
         if self._failure is None:
             if cancelled is not None:
                 raise cancelled
@@ -90,18 +88,6 @@ class Nursery:
         if owner.uncancel() > 0:
             owner.uncancel()
             owner.cancel()
-
-    async def _consume_stale_cancellation(self) -> None:
-        """Consumes this nursery's cancellation if a nested nursery, whose task failed at the same time, redelivered it.
-
-        Before Python 3.13, the owner's next step would raise that withdrawn cancellation instead of the failure.
-        """
-        owner = self._owner
-        if owner is None or not self._cancelled_owner or owner.cancelling() > 0:
-            return
-        if owner._must_cancel:  # type: ignore[attr-defined]
-            with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.tasks.sleep(0)
 
     def _done(self, task: asyncio.Task[Any]) -> None:
         if self._closing:  # __aexit__ records failures in its own order

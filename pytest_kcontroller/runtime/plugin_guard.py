@@ -177,7 +177,7 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
                     if grace_s is not None and not cancelled:
                         limit.reschedule(loop.time() + grace_s)
                     cancelled = True
-    except (asyncio.CancelledError, TimeoutError):
+    except asyncio.CancelledError, TimeoutError:
         running.abort()
         raise asyncio.CancelledError from None
     if cancelled and (task := asyncio.current_task()) is not None:
@@ -275,7 +275,7 @@ def call_guarded(call: Callable[[], T]) -> T:
     """Returns `call()`. Wraps a BaseException other than SystemExit and CallAborted in ContainedError."""
     try:
         return call()
-    except (Exception, SystemExit, CallAborted):
+    except Exception, SystemExit, CallAborted:
         raise
     except BaseException as raised:
         raise ContainedError(type(raised).__name__) from raised
@@ -293,7 +293,7 @@ async def await_guarded(work: Callable[[], Awaitable[T]], *, grace_s: float = CA
     steps = _Steps(work, grace_s)
     try:
         return await steps
-    except (Exception, SystemExit, CallAborted):
+    except Exception, SystemExit, CallAborted:
         raise
     except BaseException as raised:
         task = asyncio.current_task()

@@ -425,7 +425,7 @@ class Scheduler:
                         handle.context.run(callback, *handle.args)
                     else:
                         handle.context.run(callback)
-                except (SystemExit, KeyboardInterrupt):
+                except SystemExit, KeyboardInterrupt:
                     raise
                 except BaseException as failure:  # noqa: BLE001 - as asyncio's handles do
                     message = f"a step of {loop.name} failed: {handle!r}"

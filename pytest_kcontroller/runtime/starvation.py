@@ -80,5 +80,5 @@ def _schedstat_s(thread: Path, index: int) -> float:
     """Returns a schedstat field in seconds; 0 if the kernel has no schedstat or the thread has exited."""
     try:
         return int((thread / "schedstat").read_text().split()[index]) / 1e9
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         return 0.0

@@ -1,8 +1,4 @@
-"""A timeout that also works in a task that is already being cancelled.
-
-Before Python 3.11.3 (Debian 12 has 3.11.2), `asyncio.timeout` raises TimeoutError only if nothing else has cancelled
-the task. After Ctrl-C, cleanup that waits for a process and then kills it would be cancelled before the kill.
-"""
+"""Timeouts and bounded waits."""
 
 from __future__ import annotations
 

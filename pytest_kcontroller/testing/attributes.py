@@ -41,7 +41,7 @@ def _names_read_by(classes: Iterable[type]) -> set[str]:
     for cls in classes:
         try:
             tree = ast.parse(textwrap.dedent(inspect.getsource(cls)))
-        except (OSError, TypeError, SyntaxError):
+        except OSError, TypeError, SyntaxError:
             continue
         for node in ast.walk(tree):
             if isinstance(node, ast.Attribute):

@@ -1,6 +1,6 @@
 """Queries that tell a missing path from an inaccessible one.
 
-From Python 3.14 on, `Path.exists` and `Path.is_dir` return False for both. These functions raise OSError for the second.
+`Path.exists` and `Path.is_dir` return False for both. These functions raise OSError for the second.
 """
 
 from __future__ import annotations

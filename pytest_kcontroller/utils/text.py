@@ -136,5 +136,5 @@ def json_or_none(data: Any) -> Any:
     """Parses untrusted JSON. Returns None if it is invalid, not text, or nested too deeply."""
     try:
         return json.loads(data)
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         return None

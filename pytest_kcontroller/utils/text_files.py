@@ -22,7 +22,6 @@ MAX_BYTES = 2 * MIB
 
 _LINE_ENDING = re.compile(r"\r\r\n|\r\n?")  # CR CR LF: a CRLF file that Windows converted a second time
 _DOS_END_OF_FILE = "\x1a"
-_TOML_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
 _QUOTES = "\u2018\u2019\u201a\u201c\u201d\u201e\u00ab\u00bb\u2032\u2033"
 
 
@@ -93,9 +92,9 @@ def parse_toml(text: str, path: Path) -> dict[str, Any]:
     try:
         return tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        found = _TOML_POSITION.search(str(error))  # the exception has no position attributes before Python 3.14
-        line, column = (int(found[1]), int(found[2])) if found and found[1] else _end_of(text.rstrip("\n"))
-        raise _syntax_error("TOML", _TOML_POSITION.sub("", str(error)), text, line, column, f"{path}:{line}") from None
+        is_at_end = error.pos >= len(error.doc)
+        line, column = _end_of(text.rstrip("\n")) if is_at_end else (error.lineno, error.colno)
+        raise _syntax_error("TOML", error.msg, text, line, column, f"{path}:{line}") from None
     except (RecursionError, ValueError) as error:
         raise _parser_limit_error(error, path) from None
 

@@ -129,7 +129,7 @@ def _replace_tables(text: str, describe: Callable[[dict[str, Any]], str]) -> str
         try:
             table, end = json.JSONDecoder().raw_decode(text, start)
             done += text[:start] + describe(table)
-        except (ValueError, RecursionError):  # a program's command can contain anything
+        except ValueError, RecursionError:  # a program's command can contain anything
             break
         text = text[end:]
     return done + text

@@ -61,7 +61,7 @@ def load(path: Path) -> list[Vector]:
 def _vector(path: Path, operation: str, number: int, entry: Any) -> Vector:
     try:
         return Vector(operation, str(entry["id"]), str(entry.get("source", "")), entry["inputs"], entry["expected"])
-    except (KeyError, TypeError, AttributeError):
+    except KeyError, TypeError, AttributeError:
         raise VectorFileError(f"{path}: {operation}[{number}] must have the keys id, inputs and expected") from None
 
 

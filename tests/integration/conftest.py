@@ -93,7 +93,7 @@ class CuttingProxy:
                 for one in both:
                     one.cancel()
                 upstream_writer.close()
-        except (OSError, EOFError, asyncio.CancelledError):
+        except OSError, EOFError, asyncio.CancelledError:
             pass
         finally:
             writer.close()

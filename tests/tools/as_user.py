@@ -7,7 +7,6 @@ In a private mount namespace, each such directory is replaced by an open one tha
 packages. Nothing changes for other processes.
 """
 
-import ctypes
 import importlib.util
 import os
 import stat
@@ -16,7 +15,6 @@ import sys
 from pathlib import Path
 
 PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos", "kcontroller_reports")
-CLONE_NEWNS = 0x20000
 OPEN = stat.S_IROTH | stat.S_IXOTH
 
 
@@ -39,8 +37,7 @@ def expose(directories):
 
 
 def main(uid, group, *command):
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNS):  # os.unshare needs Python 3.12
-        raise OSError(ctypes.get_errno(), "cannot create a mount namespace")
+    os.unshare(os.CLONE_NEWNS)
     mount("--make-rprivate", "/")
     os.umask(0o022)
     packages = [Path(importlib.util.find_spec(name).origin).parent for name in PACKAGES]

@@ -27,6 +27,6 @@ def faults_at_fixed_times(directory: Path) -> list[str]:
                     for action in actions
                     if action["what"] == "fault" and (action.get("at_us") or 0) > JITTER_US
                 ]
-        except (OSError, ValueError, LookupError, TypeError):  # many tests damage a run on purpose
+        except OSError, ValueError, LookupError, TypeError:  # many tests damage a run on purpose
             continue
     return found

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from pytest_kcontroller.infra.cache import cache_directory
-from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
+from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.required import skip_or_fail
 from tests.tools.servers import SMALL_JVM, supervised
@@ -42,7 +42,7 @@ def mini_hdfs(folder: Path) -> Iterator[str]:
         skip_or_fail("maven", "not on the path: mvn")
     classpath = f"{_jars()}/*:{SPARK_HOME}/jars/*"
     command: list[str | Path] = [
-        *(find_java(spark_requirement()), *SMALL_JVM, "-Xmx256m", "-cp", classpath),
+        *(find_java(SPARK_JAVA), *SMALL_JVM, "-Xmx256m", "-cp", classpath),
         *(f"-Djava.io.tmpdir={folder}", f"-Dtest.build.data={folder}", "-Dlog4j2.level=INFO"),
         *("org.apache.hadoop.test.MiniDFSClusterManager", "-format"),
     ]

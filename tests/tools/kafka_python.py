@@ -1,20 +1,17 @@
-"""Imports kafka-python, suppressing the deprecation warnings that its loader causes on Python 3.11 and 3.12."""
+"""Helpers for the clients of kafka-python."""
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from pytest_kcontroller.infra.timing import scaled
+from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+from kafka.admin import ConfigResource, NewPartitions, NewTopic
+from kafka.errors import KafkaError
+from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
 
-with warnings.catch_warnings():
-    warnings.simplefilter("ignore", DeprecationWarning)
-    from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
-    from kafka.admin import ConfigResource, NewPartitions, NewTopic
-    from kafka.errors import KafkaError
-    from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
+from pytest_kcontroller.infra.timing import scaled
 
 __all__ = [
     "AdminClient",
@@ -38,12 +35,10 @@ BOOTSTRAP_S = 30.0
 
 @contextmanager
 def admin_client(servers: str) -> Iterator[AdminClient]:
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DeprecationWarning)
-        client = KafkaAdminClient(
-            bootstrap_servers=servers.split(","), bootstrap_timeout_ms=round(scaled(BOOTSTRAP_S) * 1000)
-        )
-        try:
-            yield client
-        finally:
-            client.close()
+    client = KafkaAdminClient(
+        bootstrap_servers=servers.split(","), bootstrap_timeout_ms=round(scaled(BOOTSTRAP_S) * 1000)
+    )
+    try:
+        yield client
+    finally:
+        client.close()

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from tests.docs.pages import PAGES, ROOT, blocks
 
-SETTINGS = {"pythonVersion": "3.11", "useLibraryCodeForTypes": False, "reportMissingModuleSource": False}
+SETTINGS = {"pythonVersion": "3.15", "useLibraryCodeForTypes": False, "reportMissingModuleSource": False}
 """Packages without type information, such as kazoo, have the type `Any`."""
 UNPINNED = ("confluent_kafka", "kafka")
 """These clients also have the type `Any`, so that a new release of one cannot fail the check."""

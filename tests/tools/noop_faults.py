@@ -41,7 +41,7 @@ def observed_without_injection(backend: Backend, faults: Sequence[type[Fault]]) 
         try:
             async with within(scaled(OBSERVE_S)):
                 return f"{fault.kind}:{fault.mode}: {await Noop(fault).observe(on)}"
-        except (TimeoutError, EnvironmentFailure):  # EnvironmentFailure: the fault has no possible target
+        except TimeoutError, EnvironmentFailure:  # EnvironmentFailure: the fault has no possible target
             return None
 
     async def observe_once(kinds: Sequence[type[Fault]]) -> dict[type[Fault], str]:

@@ -38,7 +38,6 @@ def read_expected():
 def unpack(name, directory):
     """Extracts the run `GROUP/NAME`, so that `directory` is its run directory."""
     with tarfile.open(DATA / f"{name}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # new in Python 3.11.4
         archive.extractall(directory)
     return directory
 

@@ -14,7 +14,7 @@ import pyspark
 
 from kcontroller_reports.spark.session import spark_jars
 from pytest_kcontroller.infra.jvm.class_data import ClassData
-from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
+from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java
 from tests.tools.servers import SMALL_JVM, Server, supervised
 
 SPARK_HOME = Path(pyspark.__file__).parent
@@ -77,7 +77,7 @@ def _environment(folder: Path) -> dict[str, str]:
     """
     for name in ("java/bin", "conf", "tmp"):
         (folder / name).mkdir(parents=True)
-    program = find_java(spark_requirement())
+    program = find_java(SPARK_JAVA)
     archive = ClassData.of("spark", program, spark_jars(), folder).mapping
     java = [str(program), *SMALL_JVM, *archive, f"-Djava.io.tmpdir={folder / 'tmp'}"]
     wrapper = folder / "java" / "bin" / "java"

@@ -110,7 +110,6 @@ _FREE_FORM = (
 def unpacked(version: str, directory: Path, data: Path = DATA) -> Path:
     """Extracts the archive of a release from the folder `data`."""
     with tarfile.open(data / f"release-{version}.tar.xz") as members:
-        members.extraction_filter = getattr(tarfile, "data_filter", None)  # new in Python 3.11.4
         members.extractall(directory)
     return directory
 

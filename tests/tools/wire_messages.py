@@ -10,14 +10,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from typing import Any, get_args, get_type_hints
 
-with warnings.catch_warnings():
-    # Its loader calls importlib.resources.read_text, which is deprecated in Python 3.11 and 3.12 (but not in 3.13).
-    warnings.simplefilter("ignore", DeprecationWarning)
-    from kafka.protocol.api_header import ResponseClassRegistry
-    from kafka.protocol.api_message import ApiMessage
-    from kafka.protocol.metadata.api_versions import ApiVersionsRequest as OtherApiVersionsRequest
-    from kafka.protocol.metadata.api_versions import ApiVersionsResponse as OtherApiVersionsResponse
-    from kafka.protocol.schemas.fields.codecs import EncodeBuffer
+from kafka.protocol.api_header import ResponseClassRegistry
+from kafka.protocol.api_message import ApiMessage
+from kafka.protocol.metadata.api_versions import ApiVersionsRequest as OtherApiVersionsRequest
+from kafka.protocol.metadata.api_versions import ApiVersionsResponse as OtherApiVersionsResponse
+from kafka.protocol.schemas.fields.codecs import EncodeBuffer
 
 from pytest_kcontroller.wire.generate.schema import NO_VERSIONS, Versions
 from pytest_kcontroller.wire.topic_ids import topic_uuid

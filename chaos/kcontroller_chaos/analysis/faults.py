@@ -283,5 +283,5 @@ def _effects(request: FaultAskedLine | Event) -> Sequence[Effect] | None:
     try:
         parameters = {field.name: stored[field.name] for field in fields(fault_class) if field.name in stored}
         return fault_class(**parameters).declared_effects()
-    except (TypeError, ValueError):  # a plugin's fault, whose name a later release gave to a built-in one
+    except TypeError, ValueError:  # a plugin's fault, whose name a later release gave to a built-in one
         return None

@@ -83,7 +83,7 @@ class Znodes:
                 tp = TopicPartition(name, int(number))
                 if self._replicas.setdefault(tp, tuple(replicas)) != tuple(replicas):
                     self._replicas[tp] = None
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             self._unsettled[name] = None
 
     def broker_epoch(self, node: int) -> int | None:

@@ -229,7 +229,7 @@ class Simulation:
                     if self._until is not None:
                         self._end_when(self._until)
                     scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))
-            except (InterruptedRunError, CallAborted):
+            except InterruptedRunError, CallAborted:
                 if guard.failure is not None:
                     self._run.record(failure_event(guard.failure))
                     raise guard.failure from None

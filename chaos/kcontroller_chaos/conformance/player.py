@@ -158,7 +158,7 @@ class Player:
             replicas = (await self._scene.json(topic_path(topic)))["partitions"][str(partition)]
             isr = list(state["isr"])
             leader = state["leader"]
-        except (NoNodeError, KeyError, ValueError, TypeError):  # the log has shown an invalid znode already
+        except NoNodeError, KeyError, ValueError, TypeError:  # the log has shown an invalid znode already
             return ("nothing",)
         live = [int(name) for name in await self._scene.names(BROKER_IDS)]
         joining = sorted(broker for broker in replicas if broker in live and broker not in isr)

@@ -93,7 +93,7 @@ class RealTestbed(Testbed):
             znode = await self.cluster.admin.submit(GetData(CONTROLLER))
             assert isinstance(znode, Node)
             controller = decode_controller(znode.data)
-        except (NoNodeError, CorruptZnodeError):
+        except NoNodeError, CorruptZnodeError:
             return False
         return controller in self.cluster.running and await self._has_handled_its_events(controller)
 
@@ -102,7 +102,7 @@ class RealTestbed(Testbed):
         client = RequestClient(*self.address_of(controller))
         try:
             response = await client.request(ListPartitionReassignmentsRequest())
-        except (ConnectionClosedError, MalformedMessageError):  # it lacks this request; only the period tells
+        except ConnectionClosedError, MalformedMessageError:  # it lacks this request; only the period tells
             return True
         finally:
             client.close()

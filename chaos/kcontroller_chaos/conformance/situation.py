@@ -33,7 +33,7 @@ def assignments_in(topic: str, value: Any) -> dict[str, Assignment]:
             f"{topic}-{number}": Assignment(tuple(ids), tuple(adding.get(number, ())), tuple(removing.get(number, ())))
             for number, ids in value["partitions"].items()
         }
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         return {}
 
 

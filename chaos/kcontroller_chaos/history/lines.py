@@ -98,5 +98,5 @@ def _parse(line: bytes) -> Any:
             value, end = _decode(text)
             return value if end == len(text) else None
         return json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None

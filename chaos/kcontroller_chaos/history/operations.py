@@ -190,7 +190,7 @@ class OperationsFile:
 def _parse(line: bytes) -> Any:
     try:
         return json.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
 
 

@@ -109,7 +109,7 @@ class RunDirectory:
             names = tuple(str(entry["name"]) for entry in entries)
         except NewerSchemaError:
             raise
-        except (UsageError, KeyError, TypeError):
+        except UsageError, KeyError, TypeError:
             names = ()
         return names or legacy_invariants(self.path)
 

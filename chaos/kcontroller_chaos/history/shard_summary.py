@@ -91,7 +91,7 @@ def read_summary(path: Path) -> Iterator[PackedRun]:
                 number += 1
                 if not line.isspace():
                     yield _parse(line, f"{path}:{number}")
-    except (OSError, EOFError, zlib.error):
+    except OSError, EOFError, zlib.error:
         raise CorruptSummaryError(str(path)) from None
     if not number:
         raise CorruptSummaryError(str(path))

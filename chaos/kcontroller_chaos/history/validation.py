@@ -73,7 +73,7 @@ def _operation(value: dict[str, Any]) -> Problem | None:
 def _effect(value: dict[str, Any]) -> Problem | None:
     try:
         decode_effect(value)
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return Problem("is not a known effect")
     return None
 

@@ -113,7 +113,7 @@ def _decode(text: str, start: int, path: Path) -> tuple[Any, int]:
     """Returns the JSON document at `start`, and the position after it."""
     try:
         return json.JSONDecoder().raw_decode(text, start)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         parse_json(text[start:], path, first_line=text.count("\n", 0, start) + 1)  # raises with the place
         raise
 

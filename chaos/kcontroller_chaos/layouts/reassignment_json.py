@@ -60,7 +60,7 @@ def _documents(text: str, path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
         title = _title(text[end:start])
         try:
             document, end = decoder.raw_decode(text, start)
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             indent = " " * (start - text.rfind("\n", 0, start) - 1)
             parse_json(indent + text[start:], path, first_line=text.count("\n", 0, start) + 1)  # raises with the place
             raise

@@ -44,7 +44,7 @@ def simulation_difference(original: Path, replay: Path, decision: str) -> list[s
             return []
         old, new = (read_history(run / "history") for run in (original, replay))
         old_run, new_run = (read_json(run / "run.json") for run in (original, replay))  # with the schema as stored
-    except (UsageError, OSError):
+    except UsageError, OSError:
         return []
     text = _leader_difference(old, new, old_run, new_run) or decision
     changes = _changes(old_run, new_run)
@@ -63,7 +63,7 @@ def changed_inputs(original: Path, replay: Path) -> str:
     """Returns a line on the inputs in which two runs of any backend differ. Empty if none do, or if one is damaged."""
     try:
         changes = _changes(*(read_json(run / "run.json") for run in (original, replay)))
-    except (UsageError, OSError):
+    except UsageError, OSError:
         return ""
     return _changed(changes) if changes else ""
 

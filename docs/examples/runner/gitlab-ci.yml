@@ -1,6 +1,6 @@
 # Save as .gitlab-ci.yml. The job is a Linux container, so the process backend needs no engine and no runner.
 chaos:
-  image: python:3.11
+  image: python:3.15
   variables:
     GIT_DEPTH: "0" # each run records the ancestors of its commit
   script:

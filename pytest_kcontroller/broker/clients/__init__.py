@@ -78,5 +78,5 @@ async def _handle(
     """Runs a handler. Responds with NOT_CONTROLLER if the node has no ZooKeeper session or loses it meanwhile."""
     try:
         return await handle(context, request)
-    except (NoSessionError, SessionExpiredError):
+    except NoSessionError, SessionExpiredError:
         return error_response(APIS[request.API_KEY].response, ErrorCode.NOT_CONTROLLER)

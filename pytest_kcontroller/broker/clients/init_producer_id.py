@@ -41,7 +41,7 @@ class ProducerIds:
             async with within(RESERVE_S), self._lock:
                 unused = self._unused or await self._reserve()
                 self._unused = unused[1:]
-        except (NoSessionError, SessionExpiredError, TimeoutError):
+        except NoSessionError, SessionExpiredError, TimeoutError:
             return _failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         except CorruptZnodeError as error:
             self._context.state.refusals.add(f"cannot reserve producer ids: {error}")

@@ -89,7 +89,7 @@ async def change(store: Store, path: str, new: Callable[[Node | None], bytes]) -
             await _write(store, Create(path, data) if znode is None else SetData(path, data, znode.stat.version))
         except ConnectionLossError:
             await store.sync()
-        except (NodeExistsError, BadVersionError, NoNodeError):
+        except NodeExistsError, BadVersionError, NoNodeError:
             continue
         else:
             return

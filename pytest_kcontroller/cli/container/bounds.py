@@ -51,7 +51,7 @@ def _conflicts(line: str, own: str) -> bool:
         wanted = requirement.specifier
         versions = list(_border_versions(wanted, bounds))
         applies = requirement.marker is None or requirement.marker.evaluate(_CONTAINER)
-    except (InvalidRequirement, InvalidVersion, UndefinedComparison):
+    except InvalidRequirement, InvalidVersion, UndefinedComparison:
         return False  # pip expands or rejects the line
     if not applies:
         return False

@@ -46,7 +46,7 @@ def site_packages(client: Any, image: str) -> Path:
     output = io.TextIOWrapper(io.BytesIO(), encoding="utf-8")
     with python_container(client, image, ["-P", "-c", "import site; print(site.getsitepackages()[0])"]) as container:
         if run_attached(container, output):
-            raise EnvironmentFailure("python3 fails in the image", where="--image", hint="use Python 3.11 or newer")
+            raise EnvironmentFailure("python3 fails in the image", where="--image", hint="use Python 3.15 or newer")
     output.seek(0)
     return Path(output.read().splitlines()[-1])
 

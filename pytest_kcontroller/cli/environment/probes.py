@@ -224,16 +224,16 @@ async def _try_kraft(release: str) -> float:
 
 def _spark(name: str) -> Finding:
     """Checks Spark, which can need a different Java version than ZooKeeper."""
-    from pytest_kcontroller.infra.jvm.java import find_java, java_version, spark_requirement
+    from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java, java_version
 
     found = _package(name, module="pyspark", distribution="pyspark", extra="reports")
     if found.status != OK:
         return found
     try:
         default_java = find_java()
-    except (UsageError, EnvironmentFailure):  # the Java probe reports this
+    except UsageError, EnvironmentFailure:  # the Java probe reports this
         return found
-    java = find_java(spark_requirement())
+    java = find_java(SPARK_JAVA)
     return (
         found if java == default_java else Finding(name, OK, f"{found.found}, with Java {java_version(java)} at {java}")
     )

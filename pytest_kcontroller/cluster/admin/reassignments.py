@@ -114,7 +114,7 @@ async def request_reassignment(session: ZkSession, targets: Targets) -> None:
                 await session.submit(SetData(REASSIGN_PARTITIONS, data, node.stat.version))
             else:
                 await session.submit(Create(REASSIGN_PARTITIONS, encode_reassignments(targets)))
-        except (NodeExistsError, NoNodeError, BadVersionError):
+        except NodeExistsError, NoNodeError, BadVersionError:
             continue  # a concurrent writer changed the znode
         return
 

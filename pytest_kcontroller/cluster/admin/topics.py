@@ -219,7 +219,7 @@ async def extend_topic(
     try:
         extended = replace(topic, partitions=topic.partitions | added)
         await session.submit(SetData(topic_path(topic.name), encode_topic(extended), version))
-    except (BadVersionError, NoNodeError):
+    except BadVersionError, NoNodeError:
         raise UsageError(f"the topic {topic.name!r} was changed concurrently", hint="try again") from None
 
 

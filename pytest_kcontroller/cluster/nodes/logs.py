@@ -27,6 +27,6 @@ def last_error(logs: Path, node: int) -> str:
         with files[-1].open("rb") as file:
             file.seek(max(0, file.seek(0, os.SEEK_END) - TAIL_BYTES))
             parts = _ERROR.findall(file.read().decode(errors="replace"))[-1]
-    except (IndexError, OSError):
+    except IndexError, OSError:
         return ""
     return printable(": ".join(filter(None, parts)), MAX_QUOTED)

@@ -75,7 +75,7 @@ def account_of(user: str) -> Account:
     """Looks up a name or a uid. Raises InvalidProgramError."""
     try:
         entry = pwd.getpwuid(int(user)) if user.isdecimal() else pwd.getpwnam(user)
-    except (KeyError, OverflowError):
+    except KeyError, OverflowError:
         suggestion = nearest(user, (account.pw_name for account in pwd.getpwall()))
         raise InvalidProgramError("user", f"there is no user {user!r}", f"create it; {suggestion}") from None
     groups = tuple(os.getgrouplist(entry.pw_name, entry.pw_gid))

@@ -48,7 +48,7 @@ def denial_note(client: Any, container: Any) -> str:
         return ""
     try:
         output = container.logs(tail=50).lower()
-    except (DockerException, OSError):
+    except DockerException, OSError:
         return ""
     if b"permission denied" not in output and b"accessdenied" not in output:
         return ""
@@ -78,5 +78,5 @@ def engine_info(client: Any) -> dict[str, Any]:
 
     try:
         return dict(client.info())
-    except (DockerException, OSError):  # a proxy in front of the engine may forbid this request
+    except DockerException, OSError:  # a proxy in front of the engine may forbid this request
         return {}

@@ -146,7 +146,7 @@ def _engine_host() -> str:
 def _resolve(name: str, *, where: str) -> str:
     try:
         return socket.gethostbyname(name)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         raise EnvironmentFailure(f"{name!r} has no IPv4 address", where=where, hint=SET_ADDRESS) from None
 
 
@@ -169,7 +169,7 @@ def _own_gateway(client: Any) -> str:
 
     try:
         containers = client.api.containers()
-    except (DockerException, OSError):  # a proxy in front of the engine may forbid this request
+    except DockerException, OSError:  # a proxy in front of the engine may forbid this request
         return ""
     own = _own_addresses()
     for container in containers:

@@ -89,7 +89,7 @@ def is_damaged(jar: Path | BinaryIO) -> bool:
     try:
         with zipfile.ZipFile(jar) as archive:
             return archive.testzip() is not None
-    except (zipfile.BadZipFile, zlib.error, EOFError, OSError, ValueError):
+    except zipfile.BadZipFile, zlib.error, EOFError, OSError, ValueError:
         return True
 
 

@@ -48,7 +48,7 @@ def _homes() -> list[Path]:
 
     try:
         return [Path.home(), Path(pwd.getpwuid(os.getuid()).pw_dir)]
-    except (KeyError, RuntimeError):
+    except KeyError, RuntimeError:
         return [Path(os.environ.get("HOME", "/"))]
 
 

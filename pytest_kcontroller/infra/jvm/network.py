@@ -32,8 +32,8 @@ def certificate_remedy(error: ssl.SSLCertVerificationError) -> str:
         return "use a host name that the certificate lists"
     if error.verify_code in _NOT_RFC_5280:
         return (
-            "Python 3.13 and later reject certificates that deviate from RFC 5280, as those of some TLS proxies do: "
-            "install Maven, download once with Python 3.12, or have the certificate replaced"
+            "Python rejects certificates that deviate from RFC 5280, as those of some TLS proxies do: "
+            "install Maven, or have the certificate replaced"
         )
     if error.verify_code not in _UNKNOWN_AUTHORITY:
         return "have the certificate of the server or proxy replaced"

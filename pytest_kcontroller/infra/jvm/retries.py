@@ -42,5 +42,5 @@ def _retry_after(error: Exception) -> float:
         return 0
     try:
         return Retry().parse_retry_after(error.headers.get("Retry-After", "0"))
-    except (InvalidHeader, ValueError, OverflowError):
+    except InvalidHeader, ValueError, OverflowError:
         return 0

@@ -84,7 +84,7 @@ def version_of(binary: str) -> str:
         result = subprocess.run(
             [binary, "-version"], capture_output=True, text=True, timeout=VERSION_TIMEOUT_S, check=False
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return "which does not run"
     found = re.search(r"\d+\.\d+\.\d+", result.stdout + result.stderr)
     return found.group() if found else "of unknown version"

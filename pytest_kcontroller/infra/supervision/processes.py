@@ -449,7 +449,7 @@ def leftovers() -> list[Leftover]:
             session = process.environ().get(VARIABLE)
             if session and SESSION.fullmatch(session) and process.status() != psutil.STATUS_ZOMBIE:
                 found.append(Leftover(process.pid, session, shlex.join(process.cmdline()), owner_alive(session)))
-        except (psutil.Error, OSError, SystemError):  # on macOS, environ() can raise the last two
+        except psutil.Error, OSError, SystemError:  # on macOS, environ() can raise the last two
             continue
     return sorted(found, key=lambda leftover: (leftover.session, leftover.pid))
 

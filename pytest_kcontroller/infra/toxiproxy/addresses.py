@@ -105,7 +105,7 @@ async def _look_up(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
         raise unknown
     try:
         found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except (OSError, ValueError):  # ValueError: invalid characters in the name
+    except OSError, ValueError:  # ValueError: invalid characters in the name
         raise unknown from None
     found.sort(key=lambda entry: entry[0] != socket.AF_INET)  # stable, so the system's order breaks ties
     return ipaddress.ip_address(found[0][4][0])
@@ -115,7 +115,7 @@ def _is_short_ipv4(host: str) -> bool:
     """Returns whether `host` is a form like `127.1`, which is an address to the C library but a name to Go."""
     try:
         socket.inet_aton(host)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return True
 

@@ -55,13 +55,6 @@ class Endpoint(asyncio.Protocol):
         # response waits 40 ms for the first one's acknowledgement.
         self._set_option(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.transport.pause_reading()
-        asyncio.get_running_loop().call_soon(self._stay_paused)
-
-    def _stay_paused(self) -> None:
-        """Pauses again, because Python before 3.11.4 starts reading after `connection_made` even if that paused reading."""
-        if self.outgoing is None and not self.transport.is_closing():
-            self.transport.resume_reading()
-            self.transport.pause_reading()
 
     def data_received(self, data: bytes) -> None:
         assert self.outgoing is not None

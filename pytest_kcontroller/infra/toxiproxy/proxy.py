@@ -150,7 +150,7 @@ class Proxy:
         for _ in range(BACKLOG):
             try:
                 accepted, _ = listening.accept()
-            except (BlockingIOError, InterruptedError, ConnectionAbortedError):
+            except BlockingIOError, InterruptedError, ConnectionAbortedError:
                 return
             except OSError:  # for example, out of file descriptors
                 loop.remove_reader(listening)
@@ -191,7 +191,7 @@ class Proxy:
         try:
             async with within(DIAL_TIMEOUT_S):
                 return cast(Endpoint, await dial(self.upstream, Endpoint))
-        except (OSError, AddressError):  # includes TimeoutError
+        except OSError, AddressError:  # includes TimeoutError
             await self._healed.wait()
             return None
 

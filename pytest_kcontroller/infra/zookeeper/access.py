@@ -134,7 +134,7 @@ async def check_identity(server: Address, access: Access) -> None:
             raise EnvironmentFailure("ZooKeeper closed the connection during authentication")
         finally:
             streams[1].transport.abort()
-    except (OSError, asyncio.IncompleteReadError):
+    except OSError, asyncio.IncompleteReadError:
         return
 
 

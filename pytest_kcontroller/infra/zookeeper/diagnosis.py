@@ -60,7 +60,7 @@ async def _tls_problem(server: Address, access: Access) -> str | None:
             reader, writer = await access.open(server)
     except ssl.SSLCertVerificationError as problem:
         return f"the server's certificate is not trusted: {problem.verify_message} (check kc_zookeeper_ca)"
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         if await _speaks_tls(server):
             return "the server rejects the TLS handshake (set kc_zookeeper_cert to a client certificate that it trusts)"
         return "the server does not use TLS, but kc_zookeeper_ca is set"
@@ -71,7 +71,7 @@ async def _tls_problem(server: Address, access: Access) -> str | None:
     except ssl.SSLError as error:
         reason = (error.reason or "").lower().replace("_", " ")
         return f"the client certificate is missing or was rejected: {reason} (check kc_zookeeper_cert)"
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         pass
     finally:
         writer.transport.abort()
@@ -104,7 +104,7 @@ async def _speaks_tls(server: Address) -> bool:
             _, writer = await asyncio.open_connection(server.host, server.port, ssl=context)
     except ssl.SSLError as failed:  # a demand for a client certificate or another version is still TLS
         return failed.reason not in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "UNEXPECTED_EOF_WHILE_READING")
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return False
     writer.transport.abort()
     return True

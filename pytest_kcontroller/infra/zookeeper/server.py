@@ -255,7 +255,7 @@ async def four_letter_word(
                 return response.decode(errors="replace")
             finally:
                 writer.close()
-    except (OSError, TimeoutError):
+    except OSError, TimeoutError:
         return ""
 
 

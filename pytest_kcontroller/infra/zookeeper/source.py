@@ -39,7 +39,7 @@ def locality_of(image: str | None) -> Locality:
         return LOCAL
     try:
         check_zookeeper(image)
-    except (EnvironmentFailure, UsageError):  # the server's start reports this as a StartError
+    except EnvironmentFailure, UsageError:  # the server's start reports this as a StartError
         return LOCAL
     return find_locality()
 

@@ -40,7 +40,7 @@ def _copy(failure: Failure, new: Location, out: Location) -> str | None:
     try:
         recorded = json.loads((run / "run.json").read_bytes()).get("defaults", {})
         content = as_new_file((run / "campaign.toml").read_bytes(), Path("campaign.toml"), recorded)
-    except (UsageError, ValueError):
+    except UsageError, ValueError:
         return None
     name = f"{CAMPAIGNS}/{copy_name(content)}"
     (new / name).write_bytes(content)

@@ -168,7 +168,7 @@ def read_timeline(run: Location | Path | str) -> Timeline | str:
         return f"timeline.json {newer.what}: {newer.hint}"
     except UsageError as error:
         return f"timeline.json: {error.what}"
-    except (OSError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
+    except OSError, ValueError, TypeError, KeyError, AttributeError, RecursionError:
         return "timeline.json is damaged"
 
 

@@ -18,7 +18,7 @@ from kcontroller_reports.spark.start_errors import excerpt, log_text, start_time
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
 from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.environment import without_conflicts
-from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
+from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java
 from pytest_kcontroller.infra.supervision.directories import session_directory
 from pytest_kcontroller.utils.text import safe_repr
 
@@ -72,7 +72,7 @@ def spark_session(
     _check_executable(Path(tempfile.gettempdir()))
     # The folder is removed even if this process is killed.
     with session_directory() as folder, _quiet_py4j():
-        java = find_java(spark_requirement())
+        java = find_java(SPARK_JAVA)
         classes = _class_data(java, folder, conf)
         with jvm.Supervisor(folder) as supervisor:
             settings = {"spark.app.name": name, **tuning.start_settings(folder, master), **conf}

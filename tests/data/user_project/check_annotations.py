@@ -1,4 +1,4 @@
-"""Plugins whose annotations name what only type checkers import. That is valid without quotes from Python 3.14."""
+"""Plugins whose annotations name what only type checkers import."""
 
 import subprocess
 import sys
@@ -44,8 +44,7 @@ def kcontroller_faults() -> Sequence[type]:
 
 @pytest.mark.parametrize(("command", "option"), [("selectors avoid", "brokers"), ("faults knock", "knocks")])
 def test_the_plugin_loads(tmp_path, command, option):
-    header = "" if sys.version_info >= (3, 14) else "from __future__ import annotations"
-    (tmp_path / "annotated.py").write_text(header + PLUGIN)
+    (tmp_path / "annotated.py").write_text(PLUGIN)
     main = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
     output = subprocess.check_output(

@@ -156,7 +156,7 @@ def _registration(inputs: Mapping[str, Any]) -> dict[str, Any]:
         async def write_all(ops: Any, **fence: Any) -> Any:
             try:
                 results = await write(ops, **fence)
-            except (NodeExistsError, BadVersionError):
+            except NodeExistsError, BadVersionError:
                 failures.append(True)
                 raise
             if own and not failures:

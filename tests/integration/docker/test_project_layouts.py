@@ -75,7 +75,7 @@ POETRY_PYPROJECT = """
 [project]
 name = "kct-shop"
 version = "1"
-requires-python = ">=3.11"
+requires-python = ">=3.15"
 scripts.kct-shop = "kct_shop:main"
 entry-points.kcontroller.shop = "kct_shop.hooks"
 """

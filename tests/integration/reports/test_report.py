@@ -30,7 +30,7 @@ from kcontroller_reports.spark.session import ARCHIVE_AFTER_REPORTS, spark_jars
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.cache import cache_directory, copy_atomically
 from pytest_kcontroller.infra.jvm.class_data import ClassData
-from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
+from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import stored_runs
 
@@ -801,7 +801,7 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     foreign = {"PATH": f"{other}:{os.environ['PATH']}", "PYSPARK_PYTHON": "/nonexistent", "GITHUB_STEP_SUMMARY": "/"}
     shared_cache = cache_directory()
     monkeypatch.setenv("KCONTROLLER_CACHE", str(tmp_path / "cache"))
-    java = find_java(spark_requirement())
+    java = find_java(SPARK_JAVA)
     for _ in range(ARCHIVE_AFTER_REPORTS):  # earlier reports
         before = ClassData.of("spark", java, spark_jars(), tmp_path, after=ARCHIVE_AFTER_REPORTS)
     done = command(*[tmp_path / name for name in given], "-o", tmp_path / "out", TMPDIR=str(temporary), **foreign)

@@ -97,7 +97,7 @@ class Links:
                 stream = await transport.connect(address)
                 stream.write(b"srvr")
                 await stream.read_exactly(RESPONSE_BYTES[b"srvr"])
-        except (TimeoutError, ConnectionClosedError):
+        except TimeoutError, ConnectionClosedError:
             return None
         return self.clock.now_us() - began_us
 

@@ -67,7 +67,7 @@ def _value(printed: Mapping[str, Any], invalid: Callable[[str, str], ValueError]
         return as_text(as_data(value)) if isinstance(value, str) else value
     try:
         return as_text(base64.b64decode(printed[BASE64], validate=True))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise invalid(BASE64, "the record's bytes in standard base64, with padding and no line breaks") from None
 
 

@@ -100,7 +100,7 @@ def _imports(file: Path) -> Iterator[tuple[int, list[str]]]:
     """Yields the number of leading dots and the parts of each imported name, which may end with an attribute."""
     try:
         tree = ast.parse(file.read_bytes(), file)
-    except (SyntaxError, ValueError):  # compiled or broken: a node reports that if it imports the file
+    except SyntaxError, ValueError:  # compiled or broken: a node reports that if it imports the file
         return
     for statement in ast.walk(tree):
         if isinstance(statement, ast.Import):

@@ -81,7 +81,7 @@ class ContainerFaults(Containers, SizedDisks):
             if (memory := _cgroup_memory(pid)) is None:
                 limit = await _call(lambda client: client.api.inspect_container(machine.name)["HostConfig"]["Memory"])
                 memory = int(limit) or UNLIMITED, 0
-        except (EnvironmentFailure, OSError):
+        except EnvironmentFailure, OSError:
             if state_of(pid) is not None:
                 raise
             return None

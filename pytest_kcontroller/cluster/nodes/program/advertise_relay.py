@@ -69,7 +69,7 @@ class AdvertiseRelay:
             keep_current_task()
             try:
                 await handle((reader, writer))
-            except (OSError, EOFError):  # above all, the program is not listening: a reset is closest to a refusal
+            except OSError, EOFError:  # above all, the program is not listening: a reset is closest to a refusal
                 reset(writer)
             except EnvironmentFailure as error:
                 reset(writer)

@@ -63,7 +63,7 @@ async def _both(*directions: Awaitable[None]) -> bool:
     tasks = [asyncio.ensure_future(direction) for direction in directions]
     try:
         await asyncio.gather(*tasks)
-    except (OSError, EOFError):
+    except OSError, EOFError:
         return False
     finally:
         for task in tasks:

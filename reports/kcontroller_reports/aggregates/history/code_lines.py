@@ -19,7 +19,7 @@ def _parse(line: str) -> ast.stmt | None:
         for text in (code, f"{code}\n pass"):
             try:
                 (statement,) = ast.parse(text).body
-            except (SyntaxError, ValueError, RecursionError, MemoryError):
+            except SyntaxError, ValueError, RecursionError, MemoryError:
                 continue
             return statement
     return None
@@ -41,7 +41,7 @@ def unformatted(line: str) -> str:
 def _dump(node: ast.AST | None) -> str:
     try:
         return ast.dump(node) if node else ""
-    except (ValueError, RecursionError):  # a huge number or expression
+    except ValueError, RecursionError:  # a huge number or expression
         return ""
 
 

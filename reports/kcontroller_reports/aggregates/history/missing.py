@@ -156,7 +156,7 @@ def lacking_runs(command: Command) -> tuple[Missing | None, Counter[str]]:
 def _planned(part: Part) -> list[tuple[str, Sequence[int]]]:
     try:
         return [(str(name), parse_seeds(seeds)) for name, seeds in part.campaigns]
-    except (ValueError, TypeError):  # an edited run.json
+    except ValueError, TypeError:  # an edited run.json
         return []
 
 

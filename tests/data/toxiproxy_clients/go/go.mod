@@ -1,5 +1,5 @@
 module clients
 
-go 1.23.0
+go 1.27
 
 require github.com/Shopify/toxiproxy/v2 v2.12.0

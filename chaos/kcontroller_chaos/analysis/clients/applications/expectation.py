@@ -139,6 +139,6 @@ def _json_field(value: bytes | None, path: str) -> bytes | None:
         found = json.loads(value or b"")
         for name in path.split("."):
             found = found[name]
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return None
     return None if found is None else as_bytes(found)
