@@ -25,7 +25,7 @@ import time
 from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import controller as controller_benchmark
 from controller import BROKERS, NODE, Bench, CountingChannels, _response_to
@@ -41,8 +41,6 @@ from pytest_kcontroller.wire.codec import decode, encode
 from pytest_kcontroller.wire.messages import APIS, AlterPartitionRequest, ControlledShutdownRequest
 from pytest_kcontroller.zookeeper.session import WatchKind
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, broker_path
-
-T = TypeVar("T")
 
 TARGET_MS = 50
 YIELD_POINTS = ("sleep", "after", "__anext__")
@@ -256,7 +254,7 @@ async def measure_turns(timer: TurnTimer, partitions: int) -> dict[str, dict[str
     return results
 
 
-async def with_node_gc(work: Coroutine[Any, Any, T]) -> T:
+async def with_node_gc[T](work: Coroutine[Any, Any, T]) -> T:
     """Runs `work` with the garbage collector configured as in this revision's nodes."""
     if (collect := getattr(node_process, "collect_garbage", None)) is None:
         gc.set_threshold(*getattr(node_process, "GARBAGE", gc.get_threshold()))

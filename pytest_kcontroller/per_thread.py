@@ -9,9 +9,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class _Local(threading.local):
@@ -22,7 +20,7 @@ class _Local(threading.local):
 _local = _Local()
 
 
-class PerThread(Generic[T]):
+class PerThread[T]:
     """A variable with one value per thread. A new thread starts with `default`, unless it runs `inheriting`."""
 
     def __init__(self, default: T) -> None:
@@ -46,7 +44,7 @@ class PerThread(Generic[T]):
             self.set(before)
 
 
-def inheriting(call: Callable[[], T]) -> Callable[[], T]:
+def inheriting[T](call: Callable[[], T]) -> Callable[[], T]:
     """Returns `call` as the target of a new thread, which starts with the calling thread's current values."""
     values = _local.values
 

@@ -54,7 +54,7 @@ def _is_same(left: Any, right: Any) -> bool:
     if left is right or left == right:
         return True
     if isinstance(left, tuple | list) and type(left) is type(right):
-        return len(left) == len(right) and all(map(_is_same, left, right))
+        return len(left) == len(right) and all(map(_is_same, left, right, strict=True))
     return _is_nan(left) and _is_nan(right)
 
 

@@ -4,18 +4,15 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import TypeVar
 
 from pytest_kcontroller.controller.fences import fence_of_notifications
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.zookeeper.session import Delete
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
-T = TypeVar("T")
-
 
 @asynccontextmanager
-async def notifications(term: Term, parent: str, decode: Callable[[bytes, str], T]) -> AsyncIterator[list[T]]:
+async def notifications[T](term: Term, parent: str, decode: Callable[[bytes, str], T]) -> AsyncIterator[list[T]]:
     """Yields the decoded children of `parent` in order, and deletes them when the block ends, even on failure.
 
     Renews the watch on `parent`. An unreadable child is reported and deleted too, because nothing will rewrite it.
@@ -37,7 +34,7 @@ async def _watch(term: Term, parent: str) -> list[str]:
     return [f"{parent}/{name}" for name in sorted(children.names)] if children else []
 
 
-async def _read(term: Term, paths: list[str], decode: Callable[[bytes, str], T]) -> list[T | None]:
+async def _read[T](term: Term, paths: list[str], decode: Callable[[bytes, str], T]) -> list[T | None]:
     decoded: list[T | None] = []
     for path, node in zip(paths, await term.store.get_many(paths), strict=True):
         try:

@@ -9,13 +9,11 @@ import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.per_thread import PerThread
 
-State = TypeVar("State", PartitionState, ReplicaState)
 Step = tuple[int, str, str]
 """The time in microseconds, the name of an event, and a transition that the event attempts or "" for its start."""
 
@@ -46,7 +44,9 @@ def trace_event(name: str) -> None:
         trace.steps.append((trace.now_us(), name, ""))
 
 
-def trace_transitions(tps: Iterable[TopicPartition], states: Mapping[TopicPartition, State], target: State) -> None:
+def trace_transitions[State: (PartitionState, ReplicaState)](
+    tps: Iterable[TopicPartition], states: Mapping[TopicPartition, State], target: State
+) -> None:
     """Notes that the current event attempts valid transitions from `states`, which omits non-existent ones."""
     for trace in _traces.get():
         event = trace.events[id(asyncio.get_running_loop())]

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
-from typing import TypeVar
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError, AssignmentRequest, rejection_reason
@@ -26,8 +25,6 @@ Topics = Mapping[str, Sequence[tuple[int, ...]]]
 Sizes = Mapping[str, Mapping[int, int]]
 """Topic -> partition number -> bytes of one replica."""
 OnResult = Callable[[AssignmentRequest, Mapping[int, tuple[int, ...]], Exclusions], None]
-
-T = TypeVar("T")
 
 
 class StrategyFailedError(Exception):
@@ -165,7 +162,7 @@ def _validated(result: object, request: AssignmentRequest) -> dict[int, tuple[in
     return result
 
 
-def _call(prefix: str, limit_s: float | None, call: Callable[[], T], request: AssignmentRequest | None = None) -> T:
+def _call[T](prefix: str, limit_s: float | None, call: Callable[[], T], request: AssignmentRequest | None = None) -> T:
     try:
         return call() if limit_s is None else call_with_timeout(limit_s, call)
     except CallTimeoutError as timeout:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
-from typing import TypeVar
 
 from pytest_kcontroller.runtime.platforms import WINDOWS, waking
 from pytest_kcontroller.runtime.plugin_guard import (
@@ -23,15 +22,13 @@ from pytest_kcontroller.runtime.process_exit import exit_with_error
 from pytest_kcontroller.runtime.scale import try_scale_timeout
 from pytest_kcontroller.runtime.starvation import thread_times
 
-T = TypeVar("T")
-
 LOAD_S = 30.0
 """The timeout of each loading step, before KC_TIMEOUT_SCALE. Large libraries take seconds to import."""
 BUILTIN_PREFIXES = ("kcontroller_plugins.", "kcontroller_chaos.")
 _STUCK_HINT = "Windows cannot interrupt this call; do not wait for a lock, a socket or a thread while a plugin loads"
 
 
-def load_with_timeout(module: str, call: Callable[[], T]) -> T:
+def load_with_timeout[T](module: str, call: Callable[[], T]) -> T:
     """Runs `call`, which is code of `module`. After LOAD_S, raises CallTimeoutError with the line where it was stuck.
 
     A blocking C call (sleep, lock, socket) can be interrupted only in the main thread. On Windows only a sleep

@@ -9,9 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Coroutine
 from types import TracebackType
-from typing import Any, Self, TypeVar
-
-T = TypeVar("T")
+from typing import Any, Self
 
 
 class Nursery:
@@ -105,7 +103,7 @@ class Nursery:
             self._failure = failure
 
 
-async def shielded(work: Coroutine[Any, Any, T], *, timeout_s: float | None = None) -> T:
+async def shielded[T](work: Coroutine[Any, Any, T], *, timeout_s: float | None = None) -> T:
     """Runs `work` to completion even if the calling task is cancelled, then raises the cancellation.
 
     The protection ends `timeout_s` from now. From then on, an earlier or later cancellation also cancels the work.

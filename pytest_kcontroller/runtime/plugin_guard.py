@@ -19,15 +19,13 @@ from collections.abc import Awaitable, Callable, Generator, Iterator, Sized
 from contextvars import copy_context
 from functools import partial
 from pathlib import Path
-from typing import Any, Generic, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 from pytest_kcontroller.per_thread import inheriting
 from pytest_kcontroller.runtime.debugger import is_stopped_in_debugger
 from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, ThreadTimes, thread_times
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.runtime.tracebacks import format_stack, is_framework_frame
-
-T = TypeVar("T")
 
 LIMIT_S = 1.0
 """The default timeout of a batch of calls. It is wall-clock time, even in simulation."""
@@ -59,7 +57,7 @@ class CallAborted(BaseException):
     """Raised inside a thread to stop its call."""
 
 
-class ThreadedCall(Generic[T]):
+class ThreadedCall[T]:
     """Runs one call in a daemon thread, with the context and the `PerThread` values of its creator.
 
     `on_done` is called in that thread when the call has finished.
@@ -154,7 +152,7 @@ def threadsafe_setter(event: asyncio.Event) -> Callable[[], None]:
     return set_event
 
 
-async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) -> T:
+async def run_in_thread[T](call: Callable[[], T], *, grace_s: float | None = None) -> T:
     """Runs `call` to completion in a thread while the loop keeps handling signals, and returns its result.
 
     A cancellation is deferred to the caller's next await, so the result is not lost. The call is aborted only if it is
@@ -185,7 +183,7 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
     return running.result()
 
 
-def run_uninterrupted(call: Callable[[], T]) -> T:
+def run_uninterrupted[T](call: Callable[[], T]) -> T:
     """The synchronous form of `run_in_thread`. Defers exceptions from signal handlers (Ctrl-C, timeouts) to the end."""
     running = ThreadedCall(call)
     raised: list[BaseException] = []
@@ -271,7 +269,7 @@ class ContainedError(RuntimeError):
     """
 
 
-def call_guarded(call: Callable[[], T]) -> T:
+def call_guarded[T](call: Callable[[], T]) -> T:
     """Returns `call()`. Wraps a BaseException other than SystemExit and CallAborted in ContainedError."""
     try:
         return call()
@@ -285,7 +283,7 @@ class CancellationIgnoredError(Exception):
     """Plugin code kept running after it was cancelled, and was abandoned at its current await."""
 
 
-async def await_guarded(work: Callable[[], Awaitable[T]], *, grace_s: float = CANCEL_GRACE_S) -> T:
+async def await_guarded[T](work: Callable[[], Awaitable[T]], *, grace_s: float = CANCEL_GRACE_S) -> T:
     """The async form of `call_guarded`. Exceptions thrown into the caller's task from outside pass unwrapped.
 
     Raises CancellationIgnoredError if the work is still running `grace_s` after it was cancelled.
@@ -303,7 +301,7 @@ async def await_guarded(work: Callable[[], Awaitable[T]], *, grace_s: float = CA
         raise ContainedError(type(raised).__name__) from raised
 
 
-class _Steps(Generic[T]):
+class _Steps[T]:
     """Drives an awaitable step by step. `raised` is its own exception, never the GeneratorExit from closing it."""
 
     def __init__(self, work: Callable[[], Awaitable[T]], grace_s: float) -> None:
@@ -382,7 +380,7 @@ def _task() -> asyncio.Task[Any]:
     return task
 
 
-def call_with_timeout(limit_s: float, call: Callable[[], T], results: Sized = (), calls: int = 1) -> T:
+def call_with_timeout[T](limit_s: float, call: Callable[[], T], results: Sized = (), calls: int = 1) -> T:
     """Returns `call()`. Aborts the call and raises CallTimeoutError after `limit_s`, not counting CPU starvation.
 
     A batch of `calls` under `plugin_limit_s` appends to `results`. It is slow, not stuck, if these grew in the second

@@ -12,7 +12,7 @@ import asyncio
 import ctypes
 import logging
 from collections import deque
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Callable, Coroutine
 from contextvars import Context, copy_context
 from heapq import heappop, heappush
 from types import FrameType, TracebackType
@@ -159,13 +159,15 @@ class SimLoop(asyncio.AbstractEventLoop):
 
     def create_task(
         self,
-        coro: Coroutine[Any, Any, T] | Generator[Any, None, T],
+        coro: Coroutine[Any, Any, T],
         *,
         name: str | None = None,
         context: Context | None = None,
+        eager_start: bool | None = None,
     ) -> asyncio.Task[T]:
         self._task_count += 1
-        task = asyncio.Task(coro, loop=self, name=name or f"{self.name}/task-{self._task_count}", context=context)
+        name = name or f"{self.name}/task-{self._task_count}"
+        task = asyncio.Task(coro, loop=self, name=name, context=context, eager_start=bool(eager_start))
         self._tasks.append(task)
         if len(self._tasks) > self._prune_at:
             self._tasks = [task for task in self._tasks if not task.done()]

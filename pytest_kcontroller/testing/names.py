@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import chain, count, islice
 from os import PathLike
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import TypeVar
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import lookalike_racks
@@ -23,7 +23,7 @@ OTHER_TOPICS = ("", "payments", "__consumer_offsets", "a.b-c", "t", "__transacti
 
 
 @dataclass(frozen=True, slots=True)
-class Pool(Generic[T]):
+class Pool[T: (int, str)]:
     """Names of one kind, grouped by origin. All groups are equally likely, so a long list cannot displace a short one."""
 
     groups: tuple[tuple[T, ...], ...] = ()

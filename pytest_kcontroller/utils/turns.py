@@ -9,12 +9,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 from itertools import islice
-from typing import Generic, Self, TypeVar
+from typing import Self
 
-__all__ = ["CHUNK_SIZE", "MAX_REQUEST_PARTITIONS", "Chunks", "T", "Yielder"]
+__all__ = ["CHUNK_SIZE", "MAX_REQUEST_PARTITIONS", "Chunks", "Yielder"]
 
-
-T = TypeVar("T")
 
 CHUNK_SIZE = 1000
 """Items (usually partitions) between yields. An item costs up to about 20 us on a busy core, so a chunk takes 20 ms."""
@@ -39,7 +37,7 @@ class Yielder:
             await asyncio.tasks.sleep(0)
 
 
-class Chunks(Generic[T]):
+class Chunks[T]:
     """Iterates asynchronously over lists of at most `size` items, yielding to the event loop between lists.
 
     `items` must not change during the iteration.

@@ -10,9 +10,7 @@ takes a third of the time. It fills a frozen dataclass through the descriptors o
 from __future__ import annotations
 
 import dataclasses
-from typing import TYPE_CHECKING, Any, TypeVar
-
-K = TypeVar("K", bound=type)
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from dataclasses import dataclass as value
@@ -23,7 +21,7 @@ else:
         return dataclasses.dataclass(unsafe_hash=frozen, **options)
 
 
-def fast_constructor(kind: K) -> K:
+def fast_constructor[K: type](kind: K) -> K:
     """Returns a keyword-only constructor of a dataclass or `value`. A field with a default factory is required."""
     fields = dataclasses.fields(kind)
     if hasattr(kind, "__post_init__"):

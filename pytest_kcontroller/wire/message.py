@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields
-from typing import Any, ClassVar, Generic, NamedTuple, TypeVar
+from typing import Any, ClassVar, NamedTuple
 
 Write = Callable[[bytes], None]
 
@@ -54,14 +54,11 @@ class Response(Message):
     __slots__ = ()
 
 
-R_co = TypeVar("R_co", bound=Response, covariant=True)
-
-
 NEWEST = 2**15 - 1
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
-class Request(Message, Generic[R_co]):
+class Request[R_co: Response](Message):
     """A request whose response is an `R_co`. `version` is the version that it was received in, or NEWEST."""
 
     version: int = field(default=NEWEST, init=False, repr=False, compare=False)

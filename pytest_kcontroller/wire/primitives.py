@@ -73,19 +73,19 @@ def _slice(data: bytes, at: int, length: int) -> bytes:
     return data[at : at + length]
 
 
-def read_nullable(read: Read[T], data: bytes, at: int) -> tuple[T | None, int]:
+def read_nullable[T](read: Read[T], data: bytes, at: int) -> tuple[T | None, int]:
     """Reads null, or a value with a compact length."""
     return (None, at + 1) if data[at] == 0 else read(data, at)
 
 
-def required(value: T | None) -> T:
+def required[T](value: T | None) -> T:
     """Returns `value`. Raises ValueError for None, which this version of the message cannot encode."""
     if value is None:
         raise ValueError("this version of the message does not allow null in this field")
     return value
 
 
-def read_plain_nullable(null: bytes, read: Read[T], data: bytes, at: int) -> tuple[T | None, int]:
+def read_plain_nullable[T](null: bytes, read: Read[T], data: bytes, at: int) -> tuple[T | None, int]:
     """Reads null (length -1) or a value in a non-flexible version."""
     return (None, at + len(null)) if data.startswith(null, at) else read(data, at)
 
@@ -188,7 +188,7 @@ class Numbers:
         return Struct(f">{length}{self._code}").unpack(octets), at + len(octets)
 
 
-def write_array(items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
+def write_array[E: Entry](items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
     """Writes structs in the newest version, using their cached encodings where present."""
     write(varint(len(items) + 1))
     for item in items:
@@ -198,14 +198,14 @@ def write_array(items: Sequence[E], encode: Callable[[E, Write], None], write: W
             write(item.encoded)
 
 
-def write_older_array(items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
+def write_older_array[E: Entry](items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
     """Writes structs in an older flexible version."""
     write(varint(len(items) + 1))
     for item in items:
         encode(item, write)
 
 
-def write_plain_array(items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
+def write_plain_array[E: Entry](items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
     """Writes structs in a non-flexible version."""
     write(_LENGTH.pack(len(items)))
     for item in items:
@@ -220,19 +220,19 @@ def plain_strings(values: Sequence[str]) -> bytes:
     return b"".join((_LENGTH.pack(len(values)), *map(plain_string, values)))
 
 
-def read_array(read: Read[T], data: bytes, at: int) -> tuple[list[T], int]:
+def read_array[T](read: Read[T], data: bytes, at: int) -> tuple[list[T], int]:
     if 0 < (size := data[at]) < 0x80:  # a short one
         return _read_items(read, data, at + 1, size - 1)
     length, at = _read_length(data, at)
     return _read_items(read, data, at, length)
 
 
-def read_plain_array(read: Read[T], data: bytes, at: int) -> tuple[list[T], int]:
+def read_plain_array[T](read: Read[T], data: bytes, at: int) -> tuple[list[T], int]:
     (length,) = _LENGTH.unpack_from(data, at)
     return _read_items(read, data, at + _LENGTH.size, length)
 
 
-def _read_items(read: Read[T], data: bytes, at: int, length: int) -> tuple[list[T], int]:
+def _read_items[T](read: Read[T], data: bytes, at: int, length: int) -> tuple[list[T], int]:
     if not 0 <= length <= len(data) - at:  # each item takes at least one byte
         raise MalformedMessageError(f"expected {length} array items at offset {at}, but {len(data) - at} bytes remain")
     items: list[T] = []

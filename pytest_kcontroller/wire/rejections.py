@@ -6,20 +6,18 @@ If a response has no top-level error code, the error goes into one unnamed topic
 from __future__ import annotations
 
 from dataclasses import MISSING, fields, is_dataclass
-from typing import Any, TypeVar, cast, get_args, get_origin, get_type_hints
+from typing import Any, cast, get_args, get_origin, get_type_hints
 
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Api, Response
 from pytest_kcontroller.wire.messages import FetchResponse
-
-R = TypeVar("R", bound=Response)
 
 _ERROR = "error_code"
 _BLANK = {int: 0, bool: False, float: 0.0, str: "", bytes: bytes(16)}
 """The empty value of each field type. Apart from records, the `bytes` fields of responses are uuids."""
 
 
-def error_response(kind: type[R], error: ErrorCode) -> R:
+def error_response[R: Response](kind: type[R], error: ErrorCode) -> R:
     """Returns a response of type `kind` that contains only the error."""
     return cast(R, _with_error(kind, error) or _blank(kind))
 

@@ -21,9 +21,7 @@ HEADER = """\
 # Generated from the classes of history events by `make generated`. Do not edit. See typed.py.
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, Literal, Protocol, TypedDict, overload
-
-from typing_extensions import ReadOnly
+from typing import Any, Literal, Protocol, ReadOnly, TypedDict, overload
 
 from kcontroller_chaos.history import transactions
 from pytest_kcontroller.model import history

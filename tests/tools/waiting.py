@@ -7,19 +7,18 @@ import inspect
 import subprocess
 import time
 from collections.abc import Awaitable, Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
 
-T = TypeVar("T")
 Description = str | Callable[[], object]
 TIMEOUT_S = 60.0
 FIRST_PAUSE_S, LONGEST_PAUSE_S = 0.005, 0.05
 
 
-def wait_until(
+def wait_until[T](
     condition: Callable[[], T | None],
     what: Description = "",
     *,
@@ -37,7 +36,7 @@ def wait_until(
     return result
 
 
-async def wait_until_async(
+async def wait_until_async[T](
     condition: Callable[[], Awaitable[T | None] | T | None],
     what: Description = "",
     *,

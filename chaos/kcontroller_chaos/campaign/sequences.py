@@ -49,7 +49,7 @@ class Chain(LazySequence[T]):
         return hash(self.parts)
 
 
-def in_turns(parts: Sequence[Sequence[T]]) -> Sequence[T]:
+def in_turns[T](parts: Sequence[Sequence[T]]) -> Sequence[T]:
     """Returns the first item of each part, then the second of each that has one, and so on."""
     stages = []
     start = 0
@@ -59,7 +59,7 @@ def in_turns(parts: Sequence[Sequence[T]]) -> Sequence[T]:
     return Chain(stages)
 
 
-def _interleaved(parts: Sequence[Sequence[T]]) -> Sequence[T]:
+def _interleaved[T](parts: Sequence[Sequence[T]]) -> Sequence[T]:
     """The parts have the same length."""
     count = len(parts)
     return LazySequence(range(count * len(parts[0])), lambda index: parts[index % count][index // count])

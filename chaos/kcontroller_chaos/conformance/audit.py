@@ -91,7 +91,8 @@ class Audit:
         first = next(attempts)
         closest = first and min([first, *attempts], key=len)
         name = type(request.message).__name__.removesuffix("Request")
-        yield from ((f"the {field} in {name} to broker {stub}", *values) for field, *values in closest)
+        for field, first_value, second_value in closest:
+            yield f"the {field} in {name} to broker {stub}", first_value, second_value
 
     def _fields(self, stub: int, request: ReceivedRequest, tree: Tree) -> Iterator[Mismatch]:
         message = request.message

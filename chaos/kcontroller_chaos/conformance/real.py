@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from kcontroller_chaos.conformance.scene import QUIET_S, SESSION_MS, SETTLE_S, Testbed
 from kcontroller_chaos.history.committed import read_all
@@ -28,8 +28,6 @@ from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
 from pytest_kcontroller.zookeeper.session import Exists, GetData, Node, NoNodeError
 from pytest_kcontroller.zookeeper.txn import Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CorruptZnodeError, decode_controller
-
-T = TypeVar("T")
 
 POLL_S = 0.02
 LISTENERS = (kafka.INTER_BROKER, kafka.CONTROL, kafka.CLIENT)
@@ -118,7 +116,7 @@ class RealTestbed(Testbed):
         return read_all(self.cluster.zookeeper.txn_log_directories[0])
 
 
-async def run_real(action: Callable[[Testbed], Awaitable[T]], directory: Path, settings: ClusterSettings) -> T:
+async def run_real[T](action: Callable[[Testbed], Awaitable[T]], directory: Path, settings: ClusterSettings) -> T:
     """Starts a cluster and returns the result of `action`. Its nodes are built-in unless `settings` has a release."""
     kind: Any = None if settings.kafka_release is None else kafka.KafkaNodes
     cluster = await RealCluster.start(settings, directory, kind=kind)

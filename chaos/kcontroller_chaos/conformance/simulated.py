@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from kcontroller_chaos.backends.sim import compat_mutants_of, mutant_of
 from kcontroller_chaos.conformance.scene import SESSION_MS, SETTLE_S, Testbed
@@ -21,8 +20,6 @@ from pytest_kcontroller.stubs.broker import StubBroker
 from pytest_kcontroller.zookeeper.session import Exists
 from pytest_kcontroller.zookeeper.txn import Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER
-
-T = TypeVar("T")
 
 STUB_PORT = 9092
 POLL_S = 0.2
@@ -73,7 +70,7 @@ class SimulatedTestbed(Testbed):
         return [txn for _, txn in self._world.zookeeper.txns]
 
 
-def run_simulated(action: Callable[[Testbed], Awaitable[T]], directory: Path, settings: ClusterSettings) -> T:
+def run_simulated[T](action: Callable[[Testbed], Awaitable[T]], directory: Path, settings: ClusterSettings) -> T:
     """Starts a cluster and returns the result of `action`."""
     results: list[T] = []
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from operator import attrgetter, itemgetter
-from typing import TypeVar
 
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.evaluation.documents import Election
@@ -13,8 +12,6 @@ from kcontroller_chaos.evaluation.placement import Placement, by_time
 from kcontroller_chaos.evaluation.recovery import FaultKey, FaultRecord
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
-
-T = TypeVar("T")
 
 STATES = {
     "steady": "None of the other states held",
@@ -59,7 +56,7 @@ def fault_states(
     return result
 
 
-def _pop_below(items: deque[T], key: Callable[[T], int], limit: int) -> Iterator[T]:
+def _pop_below[T](items: deque[T], key: Callable[[T], int], limit: int) -> Iterator[T]:
     while items and key(items[0]) < limit:
         yield items.popleft()
 

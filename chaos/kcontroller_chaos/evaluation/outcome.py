@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
-from typing import TypeVar
 
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.documents import Verdicts
 from pytest_kcontroller.errors import ExitCode
-
-V = TypeVar("V", bound=str)
 
 _EXIT_CODES: dict[str, ExitCode] = {
     Outcome.HELD: ExitCode.OK,
@@ -38,7 +35,7 @@ def worst_exit_code(statuses: Iterable[int]) -> ExitCode:
     return next((code for code in _WORST_FIRST if code in occurred), default)
 
 
-def reported_verdict(overall: V, unexpected: V) -> V:
+def reported_verdict[V: str](overall: V, unexpected: V) -> V:
     """Returns the verdict that summaries show. It matches the exit code, but known violations still show as violated."""
     return overall if unexpected in (Outcome.HELD, Outcome.VIOLATED) else unexpected
 

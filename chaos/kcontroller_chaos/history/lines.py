@@ -6,14 +6,12 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from kcontroller_chaos.history.upgrade import upgrade_event, with_codes
 from kcontroller_chaos.history.validation import event_problem
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history.event import TOPICS, BatchLine
-
-E = TypeVar("E", bound=Mapping[str, Any])
 
 _decode = json.JSONDecoder().raw_decode
 _LINE_START = b'{"writer":"'
@@ -77,7 +75,7 @@ def _lines_of(path: Path) -> Iterator[bytes]:
                 return
 
 
-def as_line(event: E) -> E | BatchLine:
+def as_line[E: Mapping[str, Any]](event: E) -> E | BatchLine:
     """Returns the event as a history has it. An event of an earlier history stays the same object."""
     return BatchLine(event) if TOPICS in event and type(event) is not BatchLine else event
 

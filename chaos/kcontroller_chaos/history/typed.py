@@ -5,17 +5,15 @@ partition of the batch `LeaderElected`. At run time, events are plain mappings, 
 """
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
-
-Method = TypeVar("Method")
+from typing import Any
 
 
-def returns_lines(method: Method) -> Method:
+def returns_lines[Method](method: Method) -> Method:
     """Tells type checkers that `method(NodeStarted)` returns a tuple of `NodeStartedLine`, and so on for each kind."""
     return method
 
 
-def yields_rows(method: Method) -> Method:
+def yields_rows[Method](method: Method) -> Method:
     """Tells type checkers that `method(LeaderElected)` yields `LeaderElectedRow`, and so on for each batch."""
     return method
 

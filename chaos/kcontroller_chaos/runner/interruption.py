@@ -10,7 +10,6 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import exit_evidence
@@ -20,8 +19,6 @@ from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProcessExited
 from pytest_kcontroller.runtime.timeouts import within
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -115,7 +112,7 @@ def _cancel(values: Sequence[object]) -> None:
             value.cancel()
 
 
-async def _unless_cancelled(step: asyncio.Future[T]) -> T | None:
+async def _unless_cancelled[T](step: asyncio.Future[T]) -> T | None:
     """Returns the result of the step, or None if only the step was cancelled. Cancelling the caller cancels both."""
     try:
         return await step

@@ -8,20 +8,18 @@ import signal
 import threading
 from collections.abc import Callable, Coroutine
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.runtime.platforms import TERMINATION_SIGNALS
 from pytest_kcontroller.runtime.plugin_guard import wait_slices
 from pytest_kcontroller.runtime.process_tree import interrupt_main_thread
 from pytest_kcontroller.runtime.starvation import thread_times
 
-T = TypeVar("T")
-
 BLOCKED_AFTER_S = 0.7
 """An event loop that had the CPU and has not handled a signal within this time is considered blocked."""
 
 
-def run_interruptibly(work: Coroutine[Any, Any, T], on_signal: Callable[[], object] = lambda: None) -> T:
+def run_interruptibly[T](work: Coroutine[Any, Any, T], on_signal: Callable[[], object] = lambda: None) -> T:
     """Runs `work` on a new event loop. Outside the main thread, signals are not handled.
 
     The first signal cancels `work` and calls `on_signal`; KeyboardInterrupt is raised once `work` has cleaned up. Further
@@ -34,7 +32,7 @@ def run_interruptibly(work: Coroutine[Any, Any, T], on_signal: Callable[[], obje
         raise KeyboardInterrupt from None
 
 
-async def _cancel_on_signal(work: Coroutine[Any, Any, T], on_signal: Callable[[], object]) -> T:
+async def _cancel_on_signal[T](work: Coroutine[Any, Any, T], on_signal: Callable[[], object]) -> T:
     task = asyncio.ensure_future(work)
     handler = _SignalHandler(task, on_signal)
     previous = {number: signal.signal(number, handler) for number in _stop_signals()}

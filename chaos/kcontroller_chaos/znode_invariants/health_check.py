@@ -6,7 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any
 
 from kcontroller_chaos.analysis.faults import all_fault_periods
 from kcontroller_chaos.analysis.intervals import seconds
@@ -17,8 +17,6 @@ from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, paramet
 from pytest_kcontroller.cluster.program.command import separator_problem
 from pytest_kcontroller.model.history import HealthChecked
 from pytest_kcontroller.utils.secret_values import hide_secrets
-
-T = TypeVar("T", bound=Invariant)
 
 WITHIN_S = 30.0
 _ID = re.compile(r"[A-Za-z0-9_-]{0,100}")
@@ -82,7 +80,7 @@ def health_checks_in(invariants: Iterable[Invariant]) -> tuple[HealthyAfterHeali
     return tuple(invariant for invariant in invariants if isinstance(invariant, HealthyAfterHealing))
 
 
-def named_apart(invariant: T, names: Collection[str]) -> T:
+def named_apart[T: Invariant](invariant: T, names: Collection[str]) -> T:
     """Gives a health check without an `id` a number, if its name is among `names`. Other invariants stay as they are."""
     if not isinstance(invariant, HealthyAfterHealing) or invariant.id or invariant.name not in names:
         return invariant

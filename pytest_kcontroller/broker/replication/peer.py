@@ -11,7 +11,6 @@ from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.message import Request, Response
 
 R = TypeVar("R", bound=Response)
-T = TypeVar("T")
 
 
 class Peer:
@@ -41,7 +40,7 @@ class Peer:
             self._client.close()
 
 
-def group_by_topic(entries: Iterable[tuple[TopicPartition, T]]) -> Iterable[tuple[str, list[T]]]:
+def group_by_topic[T](entries: Iterable[tuple[TopicPartition, T]]) -> Iterable[tuple[str, list[T]]]:
     """Groups a request's entries by topic, in the order of their first appearance."""
     topics: dict[str, list[T]] = {}
     for tp, entry in entries:

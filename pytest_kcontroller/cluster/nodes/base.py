@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 from pytest_kcontroller.cluster.base import BaseCluster, NodeTable, NodeTraits
 from pytest_kcontroller.cluster.hosts.base import Host
@@ -19,8 +19,6 @@ from pytest_kcontroller.infra.kafka.security import Security
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
-
-N = TypeVar("N", bound=SupervisedNode)
 
 SHUTDOWN_S = 3.0
 
@@ -41,7 +39,7 @@ class NodeContext:
     """Awaited once a node's process has started."""
 
 
-class NodeKind(ABC, Generic[N]):
+class NodeKind[N: SupervisedNode](ABC):
     """Creates and manages the nodes of one cluster. The constructor raises NotOnThisBackend for an unsupported host."""
 
     capabilities: Capabilities

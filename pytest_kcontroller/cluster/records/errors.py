@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.wire.errors import ErrorCode
-
-T = TypeVar("T")
 
 FIRST_BACKOFF_S = 0.02
 """The first pause between attempts."""
@@ -49,7 +46,7 @@ class ClientError(EnvironmentFailure):
         super().__init__(f"{self.error}: {what}")
 
 
-async def retrying(attempt: Callable[[], Awaitable[T]], timeout_s: float) -> T:
+async def retrying[T](attempt: Callable[[], Awaitable[T]], timeout_s: float) -> T:
     """Repeats `attempt` after each retriable ClientError. No attempt starts after `timeout_s`: the last error is raised.
 
     An attempt is bounded by its request timeouts, and is never cut short. That would make a known outcome unknown.

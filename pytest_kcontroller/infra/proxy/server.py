@@ -12,7 +12,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import Protocol, TypeVar
+from typing import Protocol
 from urllib.parse import urlsplit
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
@@ -30,7 +30,6 @@ START_S = 15.0
 POLL_S = 0.02
 VERSION_TIMEOUT_S = 30.0
 """The timeout of a version query. Not scaled: `kcontroller doctor` must work even if $KC_TIMEOUT_SCALE is invalid."""
-T = TypeVar("T")
 
 
 class ServerProcess(Protocol):
@@ -188,5 +187,5 @@ async def _ready(log: Path, api: Address) -> str | None:
     return url
 
 
-async def in_thread(work: Callable[[], T]) -> T:
+async def in_thread[T](work: Callable[[], T]) -> T:
     return await asyncio.get_running_loop().run_in_executor(None, work)

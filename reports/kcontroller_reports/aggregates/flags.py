@@ -62,8 +62,9 @@ def _batch_ids(run: Mapping[str, Any], flags: Flags) -> Iterator[str]:
     """Yields an id for each way in which the run's other settings may have been passed."""
     selectors = {key: json_or_none(choice) if choice.startswith("{") else choice for key, choice in flags}
     assignment = selectors.pop(ASSIGNMENT, None)
-    optional = ({None, run.get(name)} for name in ("zookeeper", "release", "controllers"))
-    for image, release, controllers, plugins in product(*optional, (run.get("plugins", []), [])):
+    images, releases, counts = ({None, run.get(name)} for name in ("zookeeper", "release", "controllers"))
+    plugin_lists: list[list[str]] = [run.get("plugins", []), []]
+    for image, release, controllers, plugins in product(images, releases, counts, plugin_lists):
         options = {
             **run,
             "selectors": selectors,

@@ -4,13 +4,9 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable
-from typing import TypeVar
-
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
 
-def grouped(items: Iterable[V], key: Callable[[V], K]) -> dict[K, list[V]]:
+def grouped[V, K: Hashable](items: Iterable[V], key: Callable[[V], K]) -> dict[K, list[V]]:
     groups = defaultdict[K, list[V]](list)
     for item in items:
         groups[key(item)].append(item)

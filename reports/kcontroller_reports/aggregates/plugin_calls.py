@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 from pyspark.sql import DataFrame
 
@@ -62,7 +63,7 @@ def sum_plugin_calls(runs: DataFrame) -> tuple[PluginCalls, ...]:
     plugins = []
     for row in totals:
         key = tuple(row[name] for name in _KEY)
-        maps = {field: counts.get((*key, field), {}) if row[field] else None for field in _COUNTS}
+        maps: dict[str, Any] = {field: counts.get((*key, field), {}) if row[field] else None for field in _COUNTS}
         plugins.append(PluginCalls(**row.asDict() | maps))
     return tuple(sorted(plugins, key=_importance))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.controller.candidacy import ElectedEpoch, register_controller
 from pytest_kcontroller.controller.events.api_partition_reassignment import ApiPartitionReassignment
@@ -47,7 +47,6 @@ from tests.fidelity.stage import TP, Stage, error_name, stage
 from tests.fidelity.vectors import Vector
 from tests.tools.controller_box import ControllerBox, partition
 
-T = TypeVar("T")
 STATE = LeaderAndIsr(leader=3, leader_epoch=0, isr=(3, 2), controller_epoch=1)
 MOVED = "ControllerMoved"
 
@@ -179,7 +178,7 @@ def _registration(inputs: Mapping[str, Any]) -> dict[str, Any]:
     return _with_store(action)
 
 
-def _with_store(action: Callable[[Store, SimRuntime], Awaitable[T]]) -> T:
+def _with_store[T](action: Callable[[Store, SimRuntime], Awaitable[T]]) -> T:
     results: list[T] = []
 
     async def main() -> None:

@@ -6,7 +6,7 @@ import json
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -27,10 +27,9 @@ pytestmark = pytest.mark.simulated
 
 TP = TopicPartition("t", 0)
 SESSION_MS = 4000
-Result = TypeVar("Seen")
 
 
-def in_world(
+def in_world[Result](
     directory: Path, config: dict[str, Any], script: Callable[[SimCluster, World], Awaitable[Result]]
 ) -> Result:
     """Runs `script` on three simulated nodes and returns its result."""

@@ -259,7 +259,7 @@ def with_keys_of(expected: Any, actual: Any) -> Any:
     if isinstance(expected, dict) and isinstance(actual, dict):
         return {key: with_keys_of(expected[key], value) for key, value in actual.items() if key in expected}
     if isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
-        return list(map(with_keys_of, expected, actual))
+        return list(map(with_keys_of, expected, actual, strict=True))
     return actual
 
 

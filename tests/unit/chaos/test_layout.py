@@ -261,6 +261,6 @@ def test_an_export_in_two_encodings_is_rejected(tmp_path, encodings):
     row = "\tTopic: {}\tPartition: {}\tLeader: 1\tReplicas: 1,2\tIsr: 1,2\r\n"
     rows = ["".join(row.format(topic, number) for number in range(100)) for topic in ("a", "b")]
     path = tmp_path / "layout.txt"
-    path.write_bytes(b"".join(map(str.encode, rows, encodings)))
+    path.write_bytes(b"".join(map(str.encode, rows, encodings, strict=True)))
     with pytest.raises(UsageError, match="mixes UTF-8 with UTF-16"):
         read_layout(path)

@@ -3,9 +3,7 @@
 import asyncio
 import selectors
 from collections.abc import Coroutine
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class VirtualTimeSelector(selectors.SelectSelector):
@@ -22,7 +20,7 @@ class VirtualTimeSelector(selectors.SelectSelector):
         return []
 
 
-def run_in_virtual_time(work: Coroutine[Any, Any, T], late: float = 0.0) -> T:
+def run_in_virtual_time[T](work: Coroutine[Any, Any, T], late: float = 0.0) -> T:
     """Runs a coroutine that does no I/O. Time jumps to each timer, plus `late` seconds."""
     selector = VirtualTimeSelector(late)
     loop = asyncio.SelectorEventLoop(selector)

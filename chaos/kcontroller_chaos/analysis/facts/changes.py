@@ -7,13 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from kcontroller_chaos.checking import WRITES, Write
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition, TopicState
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -103,7 +100,7 @@ class ConfigChange(Change):
     """Its index among all changes."""
 
 
-def decoded(write: Write, decode: Callable[[bytes], T]) -> T | None:
+def decoded[T](write: Write, decode: Callable[[bytes], T]) -> T | None:
     """Decodes the data of a write. Returns None for a deletion or unreadable data."""
     if write.type not in WRITES:
         return None

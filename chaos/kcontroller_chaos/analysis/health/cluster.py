@@ -14,7 +14,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property, lru_cache, wraps
 from itertools import chain
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from kcontroller_chaos.analysis.facts.periods import Tenure
 from kcontroller_chaos.analysis.facts.replay import facts_of
@@ -48,10 +48,8 @@ from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
 
 _LOSES_SESSION = (Part.PROCESS, Part.LIFE, Part.ZOOKEEPER, Part.EVENTS, Part.TASKS)
 
-_Method = TypeVar("_Method", bound=Callable[..., Stretches])
 
-
-def _cached(method: _Method) -> _Method:
+def _cached[Method: Callable[..., Stretches]](method: Method) -> Method:
     @wraps(method)
     def cached(self: ClusterHealth, *arguments: Hashable) -> Stretches:
         key = (method.__name__, *arguments)
@@ -59,7 +57,7 @@ def _cached(method: _Method) -> _Method:
             self.cache[key] = method(self, *arguments)
         return self.cache[key]
 
-    return cast(_Method, cached)
+    return cast(Method, cached)
 
 
 class Process(NamedTuple):

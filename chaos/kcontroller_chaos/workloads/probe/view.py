@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import TypeVar
 
 from pytest_kcontroller.cluster.records.client import NO_EPOCH
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.wire.messages import MetadataResponse
 
-T = TypeVar("T")
 REMEMBERED = 8
 """The number of former leaders and of timestamps that are kept per partition."""
 
@@ -55,7 +53,7 @@ class View:
                 known.replicas = tuple(entry.replica_nodes)
 
 
-def by_topic(entries: Iterable[tuple[TopicPartition, T]]) -> Iterable[tuple[str, list[T]]]:
+def by_topic[T](entries: Iterable[tuple[TopicPartition, T]]) -> Iterable[tuple[str, list[T]]]:
     topics = defaultdict[str, list[T]](list)
     for tp, entry in entries:
         topics[tp.topic].append(entry)

@@ -6,7 +6,7 @@ import asyncio
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.cluster.capabilities import Containers, SizedDisks
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
@@ -15,8 +15,6 @@ from pytest_kcontroller.cluster.usage_errors import not_running
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.supervision.processes import state_of
-
-T = TypeVar("T")
 
 UNLIMITED = 1 << 63
 CGROUPS = Path("/sys/fs/cgroup")
@@ -100,7 +98,7 @@ def _cgroup_memory(pid: int) -> tuple[int, int] | None:
     return None
 
 
-async def _call(request: Callable[[Any], T]) -> T:
+async def _call[T](request: Callable[[Any], T]) -> T:
     """Runs `request` with a Docker client in a thread. Raises EnvironmentFailure if the engine rejects it."""
 
     def call() -> T:

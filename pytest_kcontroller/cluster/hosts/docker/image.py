@@ -11,7 +11,7 @@ import tarfile
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.contents import INSTALL_DIR, Files, own_files, with_compiled
@@ -19,7 +19,6 @@ from pytest_kcontroller.cluster.hosts.docker.layout import Layout, without_data
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine, error_in, pull
 
-T = TypeVar("T")
 SymbolicLinks = Sequence[tuple[str, str]]
 """The path and the target of each link."""
 
@@ -183,7 +182,7 @@ def last_used(attributes: Mapping[str, Any]) -> datetime:
     return max(datetime.fromisoformat(time) for time in times if time)
 
 
-def unused(used: Mapping[T, datetime]) -> list[T]:
+def unused[T](used: Mapping[T, datetime]) -> list[T]:
     """Returns the images to remove. Ages are measured from the newest image, so only the engine's clock matters."""
     newest_first = sorted(used, key=used.__getitem__, reverse=True)
     return [image for image in newest_first[KEPT:] if used[newest_first[0]] - used[image] > KEPT_FOR]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from pytest_kcontroller.cluster.network.sockets import (
     ESTABLISHED,
@@ -17,8 +17,6 @@ from pytest_kcontroller.cluster.network.sockets import (
     socket_inodes,
     unix_peers,
 )
-
-K = TypeVar("K")
 
 LOOPBACK = ("127.0.0.1", "::1")
 ANY_IPV4 = "0.0.0.0"
@@ -164,7 +162,7 @@ class _Listeners:
         return None if bound is None else self._nodes.get(bound)
 
 
-def _unique(pairs: Iterable[tuple[K, int | None]]) -> dict[K, int]:
+def _unique[K](pairs: Iterable[tuple[K, int | None]]) -> dict[K, int]:
     """Maps each key that belongs to exactly one node to that node. None stands for a process outside the nodes."""
     nodes = defaultdict[K, set[int | None]](set)
     for key, node in pairs:

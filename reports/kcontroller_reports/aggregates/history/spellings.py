@@ -42,7 +42,7 @@ def with_canonical_lines(groups: Sequence[Group]) -> list[Group]:
             canonical.update({bug_key(other.site, other.line): first.line for other in others})
 
     def with_lines(group: Group) -> Group:
-        lines = [canonical.get(key, "") for key in map(bug_key, group.sites, group.lines)]
+        lines = [canonical.get(key, "") for key in map(bug_key, group.sites, group.lines, strict=False)]
         return replace(group, canonical_lines=lines) if any(lines) else group
 
     return list(map(with_lines, groups))

@@ -128,7 +128,7 @@ class ReportedIdentities:
         return names
 
     def _record_with_nulls(self, report: Mention) -> ConsumedRecord:
-        fields = {"key": None, "value": None} | _reported_fields(report)
+        fields: dict[str, Any] = {"key": None, "value": None} | _reported_fields(report)
         return ConsumedRecord(**self._placeholder_position, **fields)
 
     def _apply(self, record: ConsumedRecord) -> tuple[Hashable, str]:
