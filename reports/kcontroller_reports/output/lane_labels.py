@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from os.path import commonprefix
+from itertools import takewhile
 
 from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.formatting import shorten
@@ -35,6 +35,7 @@ def _alike(labels: Mapping[str, str]) -> list[Sequence[str]]:
 
 def _first_difference(names: Sequence[str], letters: int) -> int:
     """Returns the start of the first word that differs, unless the label would then lack room for the difference."""
-    shared = commonprefix(list(names))  # noqa: RUF071 - these are names, not paths
+    same_columns = takewhile(lambda column: len(set(column)) == 1, zip(*names, strict=False))
+    shared = "".join(column[0] for column in same_columns)
     word_start = len(re.sub(r"[A-Za-z0-9]+$", "", shared))
     return max(word_start, len(shared) - letters // 2)
