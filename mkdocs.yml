@@ -74,13 +74,15 @@ nav:
   - Contents: README.md
   - Manual:
       - Getting started: 1-manual/1-getting-started.md
+      - Test a Kafka application: 1-manual/1-kafka-application.md
       - Install: 1-manual/2-install.md
       - The controller: 1-manual/3-controller.md
       - Add fixtures to a suite: 1-manual/4-fixtures.md
       - Write a plugin: 1-manual/5-plugins.md
-      - Run campaigns in CI: 1-manual/6-campaigns.md
-      - Verdicts: 1-manual/7-verdicts.md
-      - Troubleshooting: 1-manual/8-troubleshooting.md
+      - Write a campaign: 1-manual/6-campaigns.md
+      - Run campaigns in CI: 1-manual/7-ci.md
+      - Verdicts: 1-manual/8-verdicts.md
+      - Troubleshooting: 1-manual/9-troubleshooting.md
   - Other uses:
       - Run on any container engine: 2-other-uses/runner.md
       - Run a plugin on Kafka's brokers: 2-other-uses/real-brokers.md
@@ -95,7 +97,6 @@ nav:
           - 2-other-uses/zookeeper-guide.md
           - 2-other-uses/zookeeper-reference.md
       - Kafka applications:
-          - 2-other-uses/kafka-guide.md
           - 2-other-uses/kafka-records.md
           - 2-other-uses/kafka-releases.md
       - Your own service:
@@ -117,10 +118,12 @@ nav:
       - 3-reference/environment.md
       - 3-reference/toxiproxy.md
       - 3-reference/nodes.md
+      - 3-reference/kafka-names.md
       - 3-reference/performance.md
       - 3-reference/glossary.md
       - 3-reference/compatibility.md
       - Changelog: 3-reference/changelog.md
+      - 3-reference/earlier-upgrades.md
   - Internals:
       - 4-internals/verdicts.md
       - 4-internals/invariants.md

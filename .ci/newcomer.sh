@@ -61,14 +61,14 @@ set_up_newcomer() {
   install_newcomer_python
 }
 
-# The demo and then the README's first bug, whose regression test must fail with the violation.
+# The demo and then the README's first bug, which the check must find.
 demo_as_newcomer() {
-  local hunt output
+  local check output
   as_newcomer make demo || return
-  read -ra hunt < <(sed -n 's/^\$ \(.*kcontroller hunt .*\)/\1/p' README.md)
-  output=$(as_newcomer "${hunt[@]}" --max-seconds 600 --shrink-seconds 600 2>&1) || true
-  output+=$(as_newcomer .venv/bin/pytest -q "$(sed -n 's/^regression test: //p' <<<"$output")" 2>&1) || true
-  if grep -q '^violated: no-stale-epoch-write' <<<"$output" && grep -q '^1 failed' <<<"$output"; then return 0; fi
+  awk '/^```$/ && inside { exit } inside; /^```python/ { inside = 1 }' README.md >"$newcomer/tmp/conftest.py"
+  read -ra check < <(sed -n 's/^\$ \(kcontroller plugins check .*\)/\1/p' README.md)
+  output=$(as_newcomer env --chdir "$newcomer/tmp" "$newcomer/home/source archive/.venv/bin/${check[0]}" "${check[@]:1}" 2>&1) || true
+  if grep -q '^safety: leader 1 is not in the ISR' <<<"$output"; then return 0; fi
   echo "$output"
   return 1
 }

@@ -101,7 +101,7 @@ def test_every_kind_of_block_is_known() -> None:
     """A block in another language would never be checked. Text blocks are output."""
     seen = Counter(block.language for block in blocks())
     assert set(seen) <= {"python", "toml", "ini", "json", "sql", "console", "text", "diff", "yaml"}, seen
-    assert seen["yaml"] == 2, "test_workflow.py runs these additions to the workflow"
+    assert seen["yaml"] == 3, "test_workflow.py runs these workflows and additions"
 
 
 def test_the_store_query_counts_the_stored_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,8 +15,9 @@ from pages import ROOT, blocks, commands
 
 from tests.tools.projects import install
 
-KAFKA_GUIDE = blocks(ROOT / "docs/2-other-uses/kafka-guide.md")
-WRITE = "            write_invoice(servers, invoices, order)\n"
+KAFKA_GUIDE = blocks(ROOT / "docs/1-manual/1-kafka-application.md")
+NEEDS_SERVER = r'\(zookeeper|backends=\["process"\]'
+WRITE = "            write_invoice(config, order)\n"
 
 
 @pytest.mark.slow
@@ -29,7 +30,7 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
         ROOT / "docs/2-other-uses/kafka-records.md",
         ROOT / "docs/3-reference/nodes.md",
     )
-    examples = [block for block in of("python") if block.page in pages and "(zookeeper" not in block.text]
+    examples = [block for block in of("python") if block.page in pages and not re.search(NEEDS_SERVER, block.text)]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
     passed(ran, tests=14)
 
@@ -70,7 +71,8 @@ def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_projec
     (compare,) = (command for command in commands("kcontroller", GETTING_STARTED) if "compare" in command.words)
     ran = project.kcontroller(*compare.words[1 : compare.words.index("--seeds")], "--seeds", "1")
     assert "1 of 1 pair compared" in ran.stdout, ran.stdout + ran.stderr
-    assert walk_through(project, ROOT / "docs/1-manual/6-campaigns.md") == [1, 0, 0, 0]
+    assert walk_through(project, ROOT / "docs/1-manual/6-campaigns.md") == [1, 0, 0]
+    assert walk_through(project, ROOT / "docs/1-manual/7-ci.md") == [0]
 
 
 @pytest.mark.parametrize("name", ["demote.py", "demote.toml"])
@@ -141,9 +143,7 @@ def test_the_kafka_guides_campaign_finds_the_early_commit(docs_project):
     assert ran.returncode == 1, ran.stdout + ran.stderr
     assert re.search(r"never processed it: .*kill on workload:command-0", " ".join(ran.stdout.split())), ran.stdout
 
-    program = project.path / "shipping.py"
-    *start, commit, ship = program.read_text().splitlines()
-    program.write_text("\n".join([*start, ship, commit]))
+    ship_before_commit(project.path / "shipping.py")
     ran = project.kcontroller(*arguments)
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
@@ -157,11 +157,35 @@ def fixed_billing() -> str:
 
 
 @pytest.mark.jvm
-def test_the_sasl_example_passes(docs_project):
-    examples = [
-        block for block in blocks(ROOT / "docs/2-other-uses/kafka-releases.md") if block.title == "test_sasl.py"
-    ]
-    passed(docs_project(examples).pytest("test_sasl.py"), tests=1)
+def test_the_kafka_guides_test_passes_on_kafka_4_with_sasl(docs_project):
+    project = docs_project([block for block in KAFKA_GUIDE if block.title])
+    (project.path / "billing.py").write_text(fixed_billing())
+    edit(project.path / "test_billing.py", "nodes=2,", 'nodes=2, kafka_release="4.4.0", security="SASL_SSL",')
+
+    passed(project.pytest("-k", "cut-off", "test_billing.py"), tests=1)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.jvm
+def test_the_kafka_guides_campaign_holds_on_a_production_cluster(docs_project):
+    project = docs_project([block for block in KAFKA_GUIDE if block.title])
+    ship_before_commit(project.path / "shipping.py")
+    campaign = project.path / "shipping.toml"
+    edit(campaign, "nodes = 1", 'nodes = 3\nkafka_release = "4.4.0"\nsecurity = "SASL_SSL"')
+    edit(campaign, 'name = "orders"', 'name = "orders"\nreplication_factor = 3')
+    edit(campaign, "workload:command-0", "coordinator-of:shipping")
+
+    passed(project.pytest("--kc-backend=kafka", "shipping.toml"), tests=1)
+
+
+def edit(file: Path, old: str, new: str) -> None:
+    assert old in file.read_text()
+    file.write_text(file.read_text().replace(old, new))
+
+
+def ship_before_commit(program: Path) -> None:
+    *start, commit, ship = program.read_text().splitlines()
+    program.write_text("\n".join([*start, ship, commit]))
 
 
 def test_the_test_of_the_kafka_guide_is_short() -> None:

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 
 RELEASE = "8e899139"  # 2.0.0
 UPGRADED: dict[str, str] = {}
-"""The examples that no longer work, each with a phrase from the table in CHANGELOG.md or changes/*.breaking.md."""
+"""The examples that no longer work, each with a phrase from CHANGELOG.md or changes/*.breaking.md."""
 
 PARTS = {"README.md": 4, "docs/1-manual": 51, "docs/2-other-uses": 87, "docs/3-reference": 57, "docs/examples": 35}
 """The user docs, and the number of examples in each part that need no server."""
@@ -94,9 +94,8 @@ def test_the_examples_work_on_a_real_zookeeper(release, docs_project):
 
 
 def test_each_exception_is_an_example_with_an_upgrade_step(release):
-    rows = re.findall(r"(?m)^\|.*", (ROOT / "CHANGELOG.md").read_text("utf-8"))  # earlier releases have no rows
-    fragments = [file.read_text("utf-8") for file in ROOT.glob("changes/*.breaking.md")]
-    steps = " ".join(word for text in (*rows, *fragments) for word in text.split())
+    files = (ROOT / "CHANGELOG.md", *ROOT.glob("changes/*.breaking.md"))
+    steps = " ".join(word for file in files for word in file.read_text("utf-8").split())
     assert [phrase for phrase in UPGRADED.values() if not phrase or phrase not in steps] == []
     names = {name_of(example, release) for page in examples_by_page(release, *PARTS).values() for example in page}
     assert UPGRADED.keys() - names == set()

@@ -20,11 +20,25 @@ def text_of(page: str) -> str:
 
 @pytest.mark.slow
 @pytest.mark.simulated
-def test_the_hunt_prints_what_the_readme_shows_without_java(tmp_path):
+def test_the_check_finds_the_readmes_bug(tmp_path):
+    selector, console, *_ = blocks(ROOT / "README.md")
+    (tmp_path / selector.title).write_text(selector.text)
+    command, *shown = console.text.splitlines()
+
+    ran = run_kcontroller(*command.split()[2:], cwd=tmp_path)
+
+    assert ran.returncode == 1, ran.stdout + ran.stderr
+    assert [line for line in shown if line != "..." and line not in ran.stdout.splitlines()] == []
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+def test_the_hunt_prints_what_its_guide_shows_without_java(tmp_path):
     def without_time(text):
         return re.sub(r"\d{8}T\d{6}", "WHEN", text)
 
-    command, *shown = blocks(ROOT / "README.md")[0].text.splitlines()
+    (console,) = (block for block in blocks(ROOT / "docs/2-other-uses/hunting.md") if block.language == "console")
+    command, *shown = console.text.splitlines()
     _prompt, _program, *arguments = command.split()
     arguments += ["--max-seconds", "600", "--shrink-seconds", "600"]  # for a slow machine
 

@@ -28,17 +28,18 @@ from tests.tools import cordon
 from tests.tools.projects import install
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
-MANUAL = ROOT / "docs/1-manual/6-campaigns.md"
+MANUAL = ROOT / "docs/1-manual/7-ci.md"
 ENV = WORKFLOW["env"]
 
 
-def addition_in(page):
-    """Returns the part of the workflow that this page tells the reader to add."""
-    (block,) = [block for block in blocks(page) if block.language == "yaml"]
-    return yaml.safe_load(block.text)
+def yaml_in(page):
+    """Returns the workflows, or parts of one, that this page tells the reader to add."""
+    return [yaml.safe_load(block.text) for block in blocks(page) if block.language == "yaml"]
 
 
-JOBS = WORKFLOW["jobs"] | addition_in(ROOT / "docs/2-other-uses/hunting.md")["jobs"]
+SMALLEST, ADDITION = yaml_in(MANUAL)
+(HUNT,) = yaml_in(ROOT / "docs/2-other-uses/hunting.md")
+JOBS = WORKFLOW["jobs"] | HUNT["jobs"]
 
 
 def step_using(job, action):
@@ -67,7 +68,7 @@ def shell_command(script, hunted_seeds=1):
     return ["bash", "-ec", script.replace("kcontroller hunt ", f"kcontroller hunt --max-runs {hunted_seeds} ")]
 
 
-def run_job(job, workspace, artifacts, *, campaigns="success", report_status=0):
+def run_job(job, workspace, artifacts, *, jobs=JOBS, campaigns="success", report_status=0):
     """Runs the steps as GitHub does, for shard 1, which gets one seed. Only the plugin is really installed."""
     workspace.mkdir(exist_ok=True)
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
@@ -77,7 +78,7 @@ def run_job(job, workspace, artifacts, *, campaigns="success", report_status=0):
     env |= {"GITHUB_RUN_NUMBER": "1"}
     env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
     env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
-    for step in JOBS[job]["steps"]:
+    for step in jobs[job]["steps"]:
         if step.get("if") == f"needs.campaigns.result != '{campaigns}'":
             continue
         action, inputs = step.get("uses", "").partition("@")[0], step.get("with", {})
@@ -128,6 +129,20 @@ def test_every_shell_step_runs_as_written(tmp_path):
     summary = (tmp_path / "report/summary.md").read_text()
     assert summary.index("A campaign job failed") < summary.index("held")
     assert "seconds since the start of the run</text>" in (artifacts["report"] / "report.html").read_text()
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+def test_the_smallest_workflow_runs_tests_and_seeds(tmp_path):
+    pytest.importorskip("pip", reason="the workflow needs pip")
+    campaigns = [block for block in blocks(ROOT / "docs/1-manual/6-campaigns.md") if block.title == "nightly.toml"]
+    for block in (*starter_files("test_demote.py"), *campaigns):
+        (tmp_path / block.title).write_text(block.text)
+
+    run_job("tests", tmp_path, {}, jobs=SMALLEST["jobs"])
+
+    assert ElementTree.parse(tmp_path / "junit.xml").find(".//testsuite").get("tests") == "5"
+    assert (tmp_path / "runs").is_dir()
 
 
 @pytest.mark.exhaustive
@@ -211,7 +226,7 @@ def test_every_line_of_plugins_is_checked_even_if_one_fails(tmp_path):
 def test_the_manuals_gate_and_options_pass_through_the_shell(tmp_path):
     (step,) = [step for step in JOBS["campaigns"]["steps"] if step.get("name") == "simulation"]
     command = shell_command(f'kcontroller() {{ printf "%s\\n" "$@"; }}\n{step["run"]}')
-    env = os.environ | ENV | addition_in(MANUAL)["env"]
+    env = os.environ | ENV | ADDITION["env"]
 
     done = subprocess.run(command, cwd=tmp_path, env=env, capture_output=True, text=True, check=True)
 

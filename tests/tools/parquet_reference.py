@@ -14,7 +14,7 @@ _KEY = {
 }
 _TABLES = {
     "runs": {
-        "verdict": "The [verdict](docs/1-manual/7-verdicts.md)",
+        "verdict": "The [verdict](docs/1-manual/8-verdicts.md)",
         " ".join(schemas.PARTS): "The verdict of each part",
         " ".join(f"{part}_count {part}_of" for part in schemas.PARTS): "Each part's count and total",
         "notes detail damage": "Remarks, why parts failed, and problems with files",

@@ -1,12 +1,12 @@
-"""The controller page's table leads from Kafka's names to files that mention them, and to tests that exist."""
+"""The reference's table leads from Kafka's names to files that mention them, and to tests that exist."""
 
 import json
 import re
 
 import pytest
-from pages import ROOT, section
+from pages import ROOT
 
-TABLE = section(ROOT / "docs/1-manual/3-controller.md", "Kafka's names")
+TABLE = (ROOT / "docs/3-reference/kafka-names.md").read_text(encoding="utf-8")
 ROWS = [line.strip("| ").split(" | ") for line in TABLE.splitlines() if line.startswith("| ")][1:]
 SOURCE_ROOTS = ("pytest_kcontroller/controller", "pytest_kcontroller", "plugins/kcontroller_plugins")
 
