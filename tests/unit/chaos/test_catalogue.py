@@ -55,6 +55,7 @@ class Flash(Flood):
     \"\"\"all at once\"\"\"
 
     mode = "flash"
+    mode_aliases = ("sudden",)
     drops: int = parameter(7, "how many", least=1)
 
 @hookimpl
@@ -119,6 +120,11 @@ def test_schedule_uses_the_fault_object_of_the_file(loaded: Callable[[str], Any]
     assert (type(action.definition).__name__, action.kind, action.mode) == ("Flash", "flood", "flash")
     assert action.parameters == {"depth_m": 3.0, "where": "cellar", "drops": 7}
     assert isinstance(action.definition.depth_m, float)
+
+
+def test_an_alias_names_its_mode(loaded: Callable[[str], Any]) -> None:
+    """A stored run has its campaign as it was written."""
+    assert loaded(f'{FLOOD}mode = "sudden"\n').faults[0].fault.mode == "flash"
 
 
 def test_first_registered_mode_is_the_default(loaded: Callable[[str], Any]) -> None:
