@@ -203,6 +203,12 @@ def describe_faults(history: History, from_us: int, to_us: int, since_us: int = 
     return f"after {last}"
 
 
+def list_faults(history: History, since_us: int = -FOREVER) -> str:
+    """Names the faults and test actions, for a failure whose time is not known."""
+    faults = dict.fromkeys(str(fault) for fault in all_fault_periods(history) if fault.asked_us >= since_us)
+    return f"possible causes include {abridge(list(faults), ' and ', limit=3)}" if faults else "there was no fault"
+
+
 def _of_action(action: Action, last_us: int) -> FaultPeriod:
     return FaultPeriod(
         request=action.event,

@@ -195,7 +195,8 @@ def _kafka_release(name: str, release: str) -> Finding:
     from pytest_kcontroller.infra.kafka.smoke_test import try_release
 
     if is_kraft(release):
-        return Finding(name, OK, f"a controller and a broker started in {run_interruptibly(_try_kraft(release)):.1f} s")
+        seconds = run_interruptibly(_try_kraft(release))
+        return Finding(name, OK, f"a controller and a broker started after {seconds:.1f} s, including any download")
     seconds, jars = run_interruptibly(try_release(release))
     return Finding(name, OK, f"a broker registered and became controller after {seconds:.1f} s; its jars are in {jars}")
 

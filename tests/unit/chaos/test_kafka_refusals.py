@@ -84,6 +84,7 @@ def test_a_generator_needs_no_targets_on_kafka_4(checked):
         ('security = "SSL", kafka_release = "2.4.1"', "kafka", "Kafka 2.7 or later"),
         ('security = "SSL", controllers = 1', "kafka", "does not work with `controllers`"),
         ('security = "TLS"', "kafka", "SASL_SSL"),
+        ('security = "SASL"', "kafka", "`SASL_PLAINTEXT` or `SASL_SSL`"),
         ('config = { "sasl.enabled.mechanisms" = "PLAIN" }', "kafka", "set `security`"),
         ('security = "SSL", config = { "sasl.enabled.mechanisms" = "PLAIN" }', "kafka", "set `security`"),
         ('config = { "listener.name.secure.ssl.client.auth" = "required" }', "kafka", "set `security`"),

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kcontroller_chaos.analysis.faults import applied_faults, attempts, describe_faults
+from kcontroller_chaos.analysis.faults import applied_faults, attempts, describe_faults, list_faults
 from kcontroller_chaos.analysis.health.model import undisturbed
 from kcontroller_chaos.effects import Exit, LinkCut, LinkDelay, LinkReset, Pause, ZooKeeperIsolation, ZooKeeperLag
 from tests.tools.histories.events import S, action, at, fault, history
@@ -122,3 +122,10 @@ def test_a_time_is_placed_among_the_faults_of_its_test(t_s, test_began_s, text):
     run = history(*fault(10, 30, name="long"), *fault(15, 20, name="short"))
     description = describe_faults(run, t_s * S, t_s * S, test_began_s * S)
     assert description.partition(" (")[0] == text
+
+
+def test_a_failure_without_a_time_is_not_placed_during_a_fault():
+    run = history(*fault(10, 30, name="long"), *fault(15, 20, name="short"))
+
+    assert list_faults(run, 11 * S).startswith("possible causes include fault short (")
+    assert list_faults(run, 16 * S) == "there was no fault"

@@ -22,7 +22,7 @@ from kcontroller_chaos.analysis.clients.applications.topic import Sent, Topic
 from kcontroller_chaos.analysis.clients.records.terms import (
     UNEXPLAINED,
 )
-from kcontroller_chaos.analysis.faults import describe_faults
+from kcontroller_chaos.analysis.faults import describe_faults, list_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord
@@ -378,10 +378,10 @@ class TopicCheck:
             return Finding(NOTHING_LOST, ABORTED, f"{what} its transaction was aborted")
         if message.identity in self._messages.earlier_identities:
             hint = "if a wider fixture wrote it, call `expect` there"
-            text = f"{what} the log has it only from before this test, {self._during(0, FOREVER)}; {hint}"
+            text = f"{what} the log has it only from before this test; {hint}"
             return Finding(NOTHING_LOST, "expected", text)
         lack = "the log does not have it" if len(places) == 1 else "none of their logs has it"
-        return Finding(NOTHING_LOST, "expected", f"{what} {lack}, {self._during(0, FOREVER)}")
+        return Finding(NOTHING_LOST, "expected", f"{what} {lack}; {list_faults(self._history, self._since_us)}")
 
     @cached_property
     def _alternatives(self) -> list[tuple[TopicCheck, set[Hashable]]]:

@@ -35,7 +35,7 @@ _UNPRINTED = "a `command` may have written records without printing a `produce` 
 _OF_HEALTH_CHECK = "a health check may have written records"
 _TOMBSTONES = "a tombstone has no value that identifies it"
 _RESENDING = "a producer is not idempotent and does not record `resends`"
-_RETRYING = "a `command` may send a record twice; `max_records_duplicated` limits the copies"
+_RETRYING = "a `command` may send a record twice, so only `max_records_duplicated` or `no_duplicates` rejects copies"
 
 
 @dataclass(frozen=True, slots=True)

@@ -62,7 +62,7 @@ def test_duplicates_are_counted_and_limited() -> None:
     run.end(*log("a", "b", "b"))
     assert not run.having("violated", max_records_duplicated=1)
     assert set(run.having("violated", max_records_duplicated=0)) == {"max_records_duplicated"}
-    assert any("`max_records_duplicated` limits the copies" in note for note in run.verdicts()["notes"])
+    assert any("only `max_records_duplicated` or" in note for note in run.verdicts()["notes"])
 
 
 @pytest.mark.parametrize("again", ["ok", "fail", "info"])

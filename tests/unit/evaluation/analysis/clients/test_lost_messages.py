@@ -22,7 +22,7 @@ from tests.tools.histories.record_topics import (
 )
 
 LOST = "violated: *was acknowledged *, but the log *"
-NOT_ARRIVED = "violated: b'a' was expected in 't', but the log does not have it, before any fault"
+NOT_ARRIVED = "violated: b'a' was expected in 't', but the log does not have it; there was no fault"
 IDLE = "unknown: no record of 't' was acknowledged; *"
 ABORTED = "violated: b'a' *its transaction was aborted"
 EXPIRED = "unknown: *retention or DeleteRecords removed the records of t-0 before offset 1"
