@@ -122,13 +122,14 @@ def test_probe_can_leave_a_transient_failure_to_maven(server):
         asyncio.run(mirror.probe("Kafka", "group:name:1", ignore_transient=True))
 
 
-def enable_tls(server, directory, address="127.0.0.1", days=1):
-    """Writes ca.pem, an authority whose basic constraints are not critical, and other.pem, an unrelated one."""
+def enable_tls(server, directory, address="127.0.0.1", days=1, constraints="critical,CA:TRUE"):
+    """Writes ca.pem, the server's authority, and other.pem, an unrelated one."""
     (directory / "config").write_text("[req]\ndistinguished_name=name\n[name]\n")
     (directory / "extensions").write_text(f"subjectAltName=IP:{address}")
     request = "req -config config -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    authority = f"-addext basicConstraints={constraints} -addext keyUsage=keyCertSign"
     for arguments in (
-        f"{request} -x509 -subj /CN=ca -addext basicConstraints=CA:TRUE -keyout ca.key -out ca.pem",
+        f"{request} -x509 -subj /CN=ca {authority} -keyout ca.key -out ca.pem",
         f"{request} -x509 -subj /CN=other -keyout other.key -out other.pem",
         f"{request} -subj /CN=mirror -keyout key -out request",
         f"x509 -req -in request -CA ca.pem -CAkey ca.key -set_serial 1 -days {days} -extfile extensions -out leaf",
@@ -159,9 +160,7 @@ def test_certificate_error_names_its_cause(server, tmp_path, monkeypatch, truste
 
 
 def test_error_names_strict_verification(server, tmp_path, monkeypatch):
-    enable_tls(server, tmp_path)
-    strict = ssl.create_default_context(cafile="ca.pem")
-    strict.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
-    monkeypatch.setattr(ssl, "create_default_context", lambda: strict)
+    enable_tls(server, tmp_path, constraints="CA:TRUE")
+    monkeypatch.setenv("SSL_CERT_FILE", "ca.pem")
     with pytest.raises(SystemExit, match=r"RFC 5280.*install Maven"):
         download(server, tmp_path)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 import random  # noqa: TID251 - a faulty plugin uses it
+import sys
 import threading
 import time
 from dataclasses import replace
@@ -39,7 +40,7 @@ class Selector:
     """The built-in `offline` selector, whose clean choices a subclass spoils."""
 
     def __init__(self):
-        self.number, self.calls = next(INSTANCES), itertools.count()
+        self.number, self.calls = next(INSTANCES), iter(range(sys.maxsize))  # `count` cannot be pickled
 
     def select(self, partition, reason):
         choice = OfflineSelector().select(partition, reason)
@@ -175,7 +176,7 @@ class Strategy:
     """The built-in `rack-aware` strategy, whose result a subclass spoils."""
 
     def __init__(self):
-        self.number, self.calls = next(INSTANCES), itertools.count()
+        self.number, self.calls = next(INSTANCES), iter(range(sys.maxsize))  # `count` cannot be pickled
 
     def assign(self, request, draw):
         return self.spoil(RackAwareStrategy().assign(request, draw), request)
