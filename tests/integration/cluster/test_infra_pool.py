@@ -225,7 +225,7 @@ def test_unexpected_reset_error_stops_the_infrastructure(tmp_path: Path) -> None
         await run.open()
         zookeeper, relays = run.cluster.zookeeper.servers[1], run.cluster.host.relays
         (run.cluster.host.work / "node-9").symlink_to(tmp_path)
-        with pytest.raises(OSError, match="symbolic link"):
+        with pytest.raises(OSError, match="node-9"):
             await run.stop()
         run.close()
         return zookeeper.process_state(), relays.alive

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 
 import pytest
@@ -18,13 +19,19 @@ RESPONSES = json.loads(RECORDED.read_text())
 @pytest.mark.parametrize("name", SEQUENCES)
 def test_responses_match_the_recorded_real_server(server: Server, name: str) -> None:
     requests = SEQUENCES[name]
+    shown = without_gos_wording if REAL in server.process.args else ordered
     for request, response, recorded in zip(requests, send_all(server, requests), RESPONSES[name], strict=True):
-        assert (request, ordered(response)) == (request, ordered(recorded))
+        assert (request, shown(response)) == (request, shown(recorded))
 
 
 def ordered(response: object) -> str:
-    """Keeps the order of fields, because some clients dissend_all it."""
+    """Keeps the order of fields, because some clients depend on it."""
     return json.dumps(response)
+
+
+def without_gos_wording(response: object) -> str:
+    """The JSON decoder's messages depend on the release of Go that built the server."""
+    return re.sub(r'bad request body: (\\.|[^"\\])*', "bad request body", ordered(response))
 
 
 names = st.sampled_from(["p", "q"])
@@ -88,4 +95,4 @@ def test_random_requests_get_the_same_responses(both: tuple[Server, Server], seq
     sequence = [*sequence, ("GET", "/proxies", None)]
     ours, theirs = (send_all(server, sequence) for server in both)
     for request, our, their in zip(sequence, ours, theirs, strict=True):
-        assert (request, ordered(our)) == (request, ordered(their))
+        assert (request, without_gos_wording(our)) == (request, without_gos_wording(their))
