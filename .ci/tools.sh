@@ -132,6 +132,8 @@ install_wine() {
   install "${missing[@]}"
 }
 
+has_windows_python() { create_python "$wine/python" 3.15 --platform win-64 --dry-run >/dev/null 2>&1; }
+
 install_windows_python() {
   create_python "$wine/python" 3.15 --platform win-64
   rm "$wine/python/DLLs/_wmi.pyd" # it crashes Wine 8, and Python works without it
@@ -195,12 +197,12 @@ require_patroni() {
 }
 
 require_wine() {
-  if [[ $(uname -m) == x86_64 ]] && have micromamba && { have wine || can_install; }; then
+  if [[ $(uname -m) == x86_64 ]] && have micromamba && { have wine || can_install; } && has_windows_python; then
     export KC_TEST_WINE=$wine KC_TEST_REQUIRE=${KC_TEST_REQUIRE:+$KC_TEST_REQUIRE,}wine
     installers+=(install_windows_python)
     ! can_install || installers+=(install_wine)
   else
-    echo ".ci/run: not on x86-64 with micromamba and Wine: the tests on Windows' Python are skipped"
+    echo ".ci/run: no x86-64, micromamba, Wine or Python 3.15 for Windows on conda-forge: the tests on Windows are skipped"
   fi
 }
 
