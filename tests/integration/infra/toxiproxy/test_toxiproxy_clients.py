@@ -25,7 +25,12 @@ def _client(name: str) -> Client:
 @pytest.mark.parametrize("name", PROGRAMMED)
 def test_client_output_matches_the_recorded_real_server(server: Server, name: str) -> None:
     client = _client(name)
-    assert client.run(server).splitlines() == client.recorded.read_text().splitlines()
+    assert lines_of(client.run(server)) == lines_of(client.recorded.read_text())
+
+
+def lines_of(output: str) -> list[str]:
+    """Whether the real server's errors name a field's struct depends on the release of Go that built it."""
+    return re.sub(r"(Go struct field )\w+", r"\1", output).splitlines()
 
 
 @pytest.mark.exhaustive
