@@ -230,7 +230,8 @@ for number in itertools.count():
 
 
 @pytest.mark.fixed_times("the application must write before the cut")
-def test_a_secure_campaign_replays_and_stores_no_secret(tmp_path):
+def test_a_secure_campaign_replays_and_stores_no_secret(tmp_path, kafka_release):
+    kafka_release("4.4.0")
     (tmp_path / "secure.toml").write_text(CAMPAIGN)
     (tmp_path / "app.py").write_text(TALKATIVE_APPLICATION)
     done = run_kcontroller("campaign", "run", "secure.toml", "--backend", "kafka", cwd=tmp_path, timeout=scaled(200))

@@ -167,7 +167,8 @@ faults = [
 @pytest.mark.parametrize(
     ("faults", "cause"), [(WIPED, "last-replica-lost-data"), (UNCLEAN, "unclean-election")], ids=["wipe", "unclean"]
 )
-def test_a_loss_has_its_cause(tmp_path: Path, faults, cause):
+def test_a_loss_has_its_cause(tmp_path: Path, kafka_release, faults, cause):
+    kafka_release("4.4.0")
     (tmp_path / "lossy.toml").write_text(LOSSY + faults)
     campaign = load_campaign(tmp_path / "lossy.toml")
     result = asyncio.run(run_once(campaign, 1, Options(out=tmp_path, backend="kafka")))

@@ -166,7 +166,8 @@ def for_all_reasons(selector):
 @pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_it_holds_without_a_plugin(run):
-    assert {verdicts["overall"] for verdicts in run()} == {"held"}
+    runs = run(status=4)  # the module is loaded, but none of its plugins is chosen
+    assert {verdicts["overall"] for verdicts in runs} == {"held"}
 
 
 @pytest.mark.simulated
