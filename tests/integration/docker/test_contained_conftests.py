@@ -28,6 +28,7 @@ NESTED_TEST = """
 import pytest
 
 @pytest.mark.kcontroller(nodes=4, selectors={"controlled_shutdown": "nested", "offline": "highest-id"})
+@pytest.mark.kcontroller(may_be_unused=["highest-id"])  # the nodes must only load it
 def test_leader(kcluster):
     kcluster.create_topic("t", assignment={0: [0, 2, 1, 3]})
     kcluster.wait_until_converged()
