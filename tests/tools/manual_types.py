@@ -62,6 +62,8 @@ def examples_of(page: str) -> dict[str, str]:
         if block.language != "python" or (page in EDITS and (not block.title or block.title in files)):
             continue
         name = block.title or "page.py"
+        if block.title in files:  # a new version of that file
+            name = f"{block.line}/{name}"
         text = files.get(name, f"# pyright: {RELAXED[page]}" if page in RELAXED else "")
         files[name] = text + "\n" * (block.line - 1 - text.count("\n")) + block.text
     return files
