@@ -63,11 +63,12 @@ set_up_newcomer() {
 
 # The demo and then the README's first bug, which the check must find.
 demo_as_newcomer() {
-  local check output
+  local check output project=$newcomer/home/selector
   as_newcomer make demo || return
-  awk '/^```$/ && inside { exit } inside; /^```python/ { inside = 1 }' README.md >"$newcomer/tmp/conftest.py"
+  as_newcomer mkdir "$project"
+  awk '/^```$/ && inside { exit } inside; /^```python/ { inside = 1 }' README.md >"$project/conftest.py"
   read -ra check < <(sed -n 's/^\$ \(kcontroller plugins check .*\)/\1/p' README.md)
-  output=$(as_newcomer env --chdir "$newcomer/tmp" "$newcomer/home/source archive/.venv/bin/${check[0]}" "${check[@]:1}" 2>&1) || true
+  output=$(as_newcomer env --chdir "$project" "$newcomer/home/source archive/.venv/bin/${check[0]}" "${check[@]:1}" 2>&1) || true
   if grep -q '^safety: leader 1 is not in the ISR' <<<"$output"; then return 0; fi
   echo "$output"
   return 1
