@@ -204,8 +204,8 @@ def describe_faults(history: History, from_us: int, to_us: int, since_us: int = 
 
 
 def list_faults(history: History, since_us: int = -FOREVER) -> str:
-    """Names the faults and test actions, for a failure whose time is not known."""
-    faults = dict.fromkeys(str(fault) for fault in all_fault_periods(history) if fault.asked_us >= since_us)
+    """Names the faults and test actions that were active from `since_us` on, for a failure whose time is not known."""
+    faults = dict.fromkeys(str(fault) for fault in all_fault_periods(history) if fault.to_us >= since_us)
     return f"possible causes include {abridge(list(faults), ' and ', limit=3)}" if faults else "there was no fault"
 
 

@@ -127,5 +127,7 @@ def test_a_time_is_placed_among_the_faults_of_its_test(t_s, test_began_s, text):
 def test_a_failure_without_a_time_is_not_placed_during_a_fault():
     run = history(*fault(10, 30, name="long"), *fault(15, 20, name="short"))
 
-    assert list_faults(run, 11 * S).startswith("possible causes include fault short (")
-    assert list_faults(run, 16 * S) == "there was no fault"
+    assert "fault short (" in list_faults(run)
+    assert list_faults(run, 21 * S).startswith("possible causes include fault long (")  # as from a wider fixture
+    assert "fault short (" not in list_faults(run, 21 * S)
+    assert list_faults(run, 31 * S) == "there was no fault"
