@@ -44,11 +44,12 @@ class Finding:
 
 def run_probes(release: str | None = None) -> list[Finding]:
     """Runs all probes in parallel. Returns findings in the order of `PROBES`, then one for Kafka `release`, if given."""
+    # The release starts processes, so it runs in this thread, where a signal cancels it.
+    # It runs first, so that the probes see what it has downloaded.
+    last = [] if release is None else [_safely((f"kafka {release}", partial(_kafka_release, release=release)))]
     calls = [ThreadedCall(partial(_safely, probe)) for probe in PROBES.items()]  # Ctrl-C abandons them
     for call in calls:
         call.start()
-    # The release starts processes, so it runs in this thread, where a signal cancels it.
-    last = [] if release is None else [_safely((f"kafka {release}", partial(_kafka_release, release=release)))]
     return [call.result() for call in calls if call.wait()] + last
 
 
