@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 from collections.abc import Callable
 from typing import Any
@@ -50,4 +51,6 @@ def test_the_guides_campaign_holds_with_an_epoch(docs_project: Callable[..., Any
 @pytest.mark.exhaustive
 def test_a_partition_between_nodes_gives_two_leaders(docs_project: Callable[..., Any]) -> None:
     (console,) = [block for block in blocks(REFERENCE) if block.language == "console"]
-    run_as_shown(docs_project([block for block in blocks(REFERENCE) if block.title]), console, status=1)
+    project = docs_project([])
+    shutil.copytree(ROOT / "docs/examples/peers", project.path, dirs_exist_ok=True)
+    run_as_shown(project, console, status=1)

@@ -1,4 +1,7 @@
-"""The lowest.py of docs/2-other-uses/service-nodes.md: the reachable node with the lowest id leads."""
+"""The reachable node with the lowest id leads, so each side of a partition gets a leader.
+
+Usage: python lowest.py ZOOKEEPER ID PEERS
+"""
 
 import json
 import socket
