@@ -91,7 +91,6 @@ nav:
       - Change a real cluster: 2-other-uses/draining.md
       - Extend the harness: 2-other-uses/extending.md
       - Spark clusters: 2-other-uses/spark.md
-      - Test against a cluster: 2-other-uses/cluster-tool.md
       - Test your own controller: 2-other-uses/own-controller.md
       - ZooKeeper code:
           - 2-other-uses/zookeeper-guide.md

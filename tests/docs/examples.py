@@ -18,7 +18,6 @@ WALK_THROUGHS = [
     ROOT / "docs/1-manual/5-plugins.md",
     ROOT / "docs/1-manual/6-campaigns.md",
     ROOT / "docs/1-manual/7-ci.md",
-    ROOT / "docs/2-other-uses/cluster-tool.md",
     ROOT / "docs/2-other-uses/draining.md",
     ROOT / "docs/2-other-uses/service-guide.md",
 ]

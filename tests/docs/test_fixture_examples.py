@@ -57,10 +57,6 @@ def test_the_linked_examples_pass_outside_the_checkout(docs_project: Callable[..
     assert collected.returncode == 0, collected.stdout + collected.stderr
 
 
-def test_the_cluster_guide_prints_what_it_shows(docs_project: Callable[..., Any]) -> None:
-    assert walk_through(docs_project([]), ROOT / "docs/2-other-uses/cluster-tool.md") == [1, 0]
-
-
 @pytest.mark.slow
 @pytest.mark.simulated
 def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_project: Callable[..., Any]) -> None:
