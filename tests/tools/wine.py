@@ -16,6 +16,7 @@ from tests.tools.required import skip_or_fail
 ROOT = Path(__file__).parents[2]
 VARIABLE = "KC_TEST_WINE"
 """Names a directory with CPython for Windows in `python`. Wine's own files go into `prefix` there."""
+INSTALL_HINT = "`.ci/run --all jvm` installs it if conda-forge has this version of Python for Windows"
 COMMAND_S = 200
 IDLE_S = 30
 """Wine's server exits this long after its last program, even if pytest was killed."""
@@ -98,10 +99,10 @@ class Wine:
 def running_wine(directory: Path) -> Iterator[Wine]:
     """Skips the test if Wine or its Python is missing."""
     if shutil.which("wine") is None:
-        skip_or_fail("wine", "wine is not on the path; `.ci/run --all jvm` installs it")
+        skip_or_fail("wine", f"wine is not on the path; {INSTALL_HINT}")
     home = Path(os.environ.get(VARIABLE, directory)).absolute()
     if not (home / "python/python.exe").exists():
-        skip_or_fail("wine", f"${VARIABLE}/python has no CPython for Windows; `.ci/run --all jvm` installs it")
+        skip_or_fail("wine", f"${VARIABLE}/python has no CPython for Windows; {INSTALL_HINT}")
     wine = Wine(home, directory)
     try:
         wine.start()
