@@ -30,6 +30,7 @@ RELEASES = {
     "1.2.1": "0e6769cf",
     "1.3.0": "a37f35be",
     "2.0.0": "8e899139",
+    "2.1.0": "fa783c83",
 }
 """The commit of each release. The commits up to 0.3.0 all report the version 0.1.0."""
 

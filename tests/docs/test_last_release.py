@@ -24,20 +24,20 @@ from tests.tools.projects import install
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "8e899139"  # 2.0.0
+RELEASE = "fa783c83"  # 2.1.0
 UPGRADED: dict[str, str] = {}
 """The examples that no longer work, each with a phrase from CHANGELOG.md or changes/*.breaking.md."""
 
-PARTS = {"README.md": 4, "docs/1-manual": 51, "docs/2-other-uses": 87, "docs/3-reference": 57, "docs/examples": 35}
+PARTS = {"README.md": 5, "docs/1-manual": 58, "docs/2-other-uses": 68, "docs/3-reference": 59, "docs/examples": 37}
 """The user docs, and the number of examples in each part that need no server."""
-ON_SERVERS = 16
+ON_SERVERS = 15
 """The number of the other examples."""
 LANGUAGES = ("python", "toml", "ini", "diff")
-FAILS_ON_PURPOSE = r"--mutant|5-plugins.md:(49|198) |cluster-tool.md:(65|83) "
+FAILS_ON_PURPOSE = r"--mutant|5-plugins.md:(49|198) |README.md:50 "
 ONLY_PARSED = (
     r"kcontroller (doctor|gc|up|node|runner|report|pack|replay|conform) |--(controllers|executor|kafka-release|shard) "
-    r"|docker|shrink runs/explore|5-plugins.md:22[67] |(service-.*|kafka-guide).md:|^docs/examples/"
-    r"|(5-plugins.md:(29|89)|plugin-checks.md:3|cli.md:130|hunting.md:(132|145)) "  # other commands do the same
+    r"|docker|shrink runs/explore|5-plugins.md:22[67] |(service-.*|kafka-application).md:|^docs/examples/"
+    r"|(5-plugins.md:(29|89)|plugin-checks.md:3|cli.md:100|hunting.md:(133|152)) "  # other commands do the same
 )
 """Matches `PAGE:LINE COMMAND` if it needs real servers, other runs or the reader's files, or takes too long."""
 NEEDS_SERVER = (
@@ -130,7 +130,7 @@ def examples_by_page(release, *parts):
 def project_for(page, release, docs_project):
     """A folder with the files that the page expects its reader to have."""
     folder = re.sub(r"\W", "_", str(page.relative_to(release)))
-    project = docs_project([], folder.replace("6_campaigns", "1_getting_started"))  # one continues the other
+    project = docs_project([], re.sub("6_campaigns|7_ci", "1_getting_started", folder))  # they continue that page
     if page.is_relative_to(release / "docs/examples"):
         shutil.copytree(page.parent, project.path, dirs_exist_ok=True)
     shutil.copy(release / "docs/examples/view.json", project.path)

@@ -44,6 +44,7 @@ RELEASED_SCHEMAS = {
     "1.2.1": 18,
     "1.3.0": 18,
     "2.0.0": 20,
+    "2.1.0": 21,
 }
 RELEASED_VERDICTS = {
     "0.3.0": {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"},
@@ -74,6 +75,8 @@ RELEASED_VERDICTS = {
     | dict.fromkeys(("explore", "known", "raising"), "violated"),
     "2.0.0": dict.fromkeys(("dropped", "health", "rejected", "slow", "turns", "unused"), "held")
     | dict.fromkeys(("explore", "gate", "known"), "violated"),
+    "2.1.0": dict.fromkeys(("dropped", "health", "rejected", "slow", "turns", "unused"), "held")
+    | dict.fromkeys(("explore", "gate", "known", "shipping"), "violated"),
 }
 """The archive of a release has one complete run in each of these folders, named CAMPAIGN or CAMPAIGN.VARIANT.
 
@@ -92,6 +95,7 @@ That of 1.3.0 has the plugin `team.py`. `lenient` and `ties` depend on that rele
 and `known` use former names. `real` ran on processes, and `explore` has a shrunk campaign and a regression test.
 That of 2.0.0 also has a `team.py` and such an `explore`. `rejected` and `dropped` have a fault on Produce whose target
 names a partition, and `slow` delays clients. `gate` misses a threshold. `health` ran on processes, with a health check.
+That of 2.1.0 has the same campaigns, and `shipping`, in which the consumer `shipping.py` skips a record on Kafka 4.
 """
 
 _FREE_FORM = (

@@ -370,7 +370,8 @@ def test_the_store_of_0_4_0_gives_its_summary_and_takes_a_night(
         exhaustive("1.2.0", 1, 12),
         exhaustive("1.2.1", 1, 13),
         exhaustive("1.3.0", 1, 11),
-        ("2.0.0", 1, 10),
+        exhaustive("2.0.0", 1, 10),
+        ("2.1.0", 2, 11),
     ],
 )
 @pytest.mark.fixed_times("it only reads stored runs")
