@@ -28,7 +28,9 @@ Besides the common fields, a step has those of its `f`:
 - `probe`: a request of the `probe` workload: `api`, `node`. It is `ok` if there was a response, whatever its errors.
 
 A record's bytes are stored as UTF-8 with Python's `surrogateescape`. Before schema 21, only `topic-read` did that, and
-other reads replaced invalid bytes.
+other reads replaced invalid bytes. Since schema 22, a value, key or header of more than 1,024 bytes is stored as
+`BEGINNING... (SIZE bytes of CONTENTS, SHA-256 DIGEST)`. In `topic-read`, such a value is an object: `short` has that
+text, and `identities` has what each identity of `expect` read from the whole value.
 
 A `produce` is one record. The records of a batch after the first have `batch_index`. Those of the `probe` workload have
 `probe: true`: they are sent to any broker, so their failure is no outage.

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Mapping
+from functools import partial
 
 from kcontroller_chaos.analysis.clients.applications.alternatives import route
 from kcontroller_chaos.analysis.clients.applications.arrivals import consumer_report
-from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, Logs
+from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, Logs, shorten_record
+from kcontroller_chaos.analysis.clients.applications.logs import Log
 from kcontroller_chaos.analysis.clients.applications.matching import Mention
 from kcontroller_chaos.analysis.clients.applications.messages import Messages
 from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
@@ -57,7 +59,7 @@ class ExpectedMessages:
         deadline_us = since_us + scaled(timeout_s) * 1e6
         while True:
             read_us = self._clock.now_us()
-            logs = {topic: await read_topic(self._cluster, topic) for topic in self._topics}
+            logs = {topic: await self._read(topic) for topic in self._topics}
             self._keep_ends(logs, read_us)
             is_awaited = any(self._is_awaited(entry, logs) for entry in self._entries)
             if not is_awaited or not is_running() or self._clock.now_us() >= deadline_us:
@@ -67,7 +69,7 @@ class ExpectedMessages:
     async def store_logs(self) -> None:
         for topic in self._topics:
             operation = self._recorder.invoke(WORKLOAD, 0, TOPIC_READ, {"topic": topic})
-            logs = await read_topic(self._cluster, topic)
+            logs = await self._read(topic)
             due_ends = [[partition, self._due_ends.get((topic, partition), 0)] for partition in logs]
             seen_ends = [[partition, end, t_us] for (partition, end), t_us in self._seen_ends[topic].items()]
             operation.ok(
@@ -76,6 +78,9 @@ class ExpectedMessages:
                 seen_ends=seen_ends,
                 empty_when_healed=topic in self._empty_when_healed,
             )
+
+    async def _read(self, topic: str) -> dict[int, Log]:
+        return await read_topic(self._cluster, topic, keep=partial(shorten_record, self._entries))
 
     def _keep_ends(self, logs: Logs, read_us: int) -> None:
         for topic, partitions in logs.items():

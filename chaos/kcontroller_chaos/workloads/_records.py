@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.records.values import as_text
+from kcontroller_chaos.analysis.clients.records.values import as_short_text
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.injection import KeyProblem
@@ -92,7 +92,7 @@ def complete_batch(operations: Sequence[Invocation], sent: Sent) -> None:
 def read_fields(fetched: Fetched) -> dict[str, Any]:
     """Returns the fields that a successful read adds to its operation."""
     records = [
-        [record.offset, record.leader_epoch, None if record.value is None else as_text(record.value)]
+        [record.offset, record.leader_epoch, None if record.value is None else as_short_text(record.value)]
         for record in fetched.records
     ]
     after_records = fetched.records[-1].offset + 1 if records else fetched.offset

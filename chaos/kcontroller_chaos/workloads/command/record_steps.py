@@ -6,7 +6,7 @@ import base64
 from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
-from kcontroller_chaos.analysis.clients.records.values import BASE64, as_data, as_text
+from kcontroller_chaos.analysis.clients.records.values import BASE64, as_data, as_short_text
 from kcontroller_chaos.history.operations import CONSUME, FAIL, INFO, OK
 from pytest_kcontroller.cluster.records import ACKS_ALL
 from pytest_kcontroller.utils.text import int_or_none
@@ -64,9 +64,9 @@ def _value(printed: Mapping[str, Any], invalid: Callable[[str, str], ValueError]
     """Returns the step's value. Equal bytes give the same text, in whichever field they were printed."""
     if printed.get(BASE64) is None:
         value = printed.get("value")
-        return as_text(as_data(value)) if isinstance(value, str) else value
+        return as_short_text(as_data(value)) if isinstance(value, str) else value
     try:
-        return as_text(base64.b64decode(printed[BASE64], validate=True))
+        return as_short_text(base64.b64decode(printed[BASE64], validate=True))
     except TypeError, ValueError:
         raise invalid(BASE64, "the record's bytes in standard base64, with padding and no line breaks") from None
 

@@ -29,6 +29,7 @@ from kcontroller_chaos.analysis.clients.records.commands import applications, mi
 from kcontroller_chaos.analysis.clients.records.settings import Settings
 from kcontroller_chaos.analysis.clients.records.values import (
     EXACT_SCHEMA,
+    as_short_text,
     as_text,
     describe_misprint,
     is_misprinted,
@@ -171,7 +172,7 @@ class Arrivals:
         """Whether `expect` steps may have decoded identities with loss. Unexpected plain text stays a violation."""
         if entry.source or entry.messages is not None or self._history.schema < EXACT_SCHEMA:
             return False
-        printed = set(map(str, self._printed[entry.topic]))
+        printed = {as_short_text(as_bytes(value)) for value in self._printed[entry.topic]}
         stored: set[str] = set()
         for topic in topics:
             assert topic.identity is not None

@@ -13,7 +13,7 @@ from functools import partial
 from kcontroller_chaos.analysis.clients.applications.logs import Log
 from kcontroller_chaos.analysis.clients.applications.matching import Mention
 from kcontroller_chaos.analysis.clients.applications.topic import Topic
-from kcontroller_chaos.analysis.clients.records.values import as_data
+from kcontroller_chaos.analysis.clients.records.values import MAX_BYTES, LongValue, as_data, shorten
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 
@@ -48,11 +48,18 @@ class Expectation:
     def topics(self) -> list[str]:
         return [self.source, *self.outputs] if self.source else self.outputs
 
+    def identity_in(self, topic: str) -> str:
+        """Returns what identifies a message in one of the `topics`."""
+        if topic == self.topic:
+            return self.identity
+        own = self.source_identity if topic == self.source else self.alternative_identity
+        return own or self.identity
+
     def inputs(self, logs: Logs) -> dict[bytes, ConsumedRecord]:
         """Returns the first record of each message in `source`. Raises UsageError if a record has no identity."""
         first: dict[bytes, ConsumedRecord] = {}
         for record in records_of(logs.get(self.source, {})):
-            identity = identify(self.source_identity or self.identity, record)
+            identity = identify(self.identity_in(self.source), record)
             if identity is not None:
                 first.setdefault(identity, record)
         return first
@@ -60,7 +67,8 @@ class Expectation:
     def as_topic(self, logs: Logs, printed: Iterable[object], consumers: Mapping[str, Sequence[Mention]]) -> Topic:
         """Returns the input of the tests' checker. `printed` has the values of the topic's `expect` steps."""
         listed = printed if self.messages is None else self.messages
-        expected = self.inputs(logs) if self.source else dict.fromkeys(map(as_bytes, listed))
+        declared = (shorten(as_bytes(message)) for message in listed)
+        expected = self.inputs(logs) if self.source else dict.fromkeys(declared)
         return Topic(
             name=self.topic,
             sent=(),
@@ -77,11 +85,11 @@ class Expectation:
     ) -> list[Topic]:
         """Returns the topic and its alternatives, each expecting all messages. `consumers` returns those of a topic."""
         main = self.as_topic(logs, printed, consumers(self.topic))
-        identity = partial(identify, self.alternative_identity or self.identity)
-        template = replace(main, identity=identity, final={}, alternative_of=self.topic)
-        others = [
-            replace(template, name=name, consumers=consumers(name), logs=logs[name]) for name in self.alternatives
-        ]
+        template = replace(main, final={}, alternative_of=self.topic)
+        others = []
+        for name in self.alternatives:
+            identity = partial(identify, self.identity_in(name))
+            others.append(replace(template, name=name, identity=identity, consumers=consumers(name), logs=logs[name]))
         return [main, *others]
 
     def _optional_endings(self, logs: Logs) -> dict[bytes, bytes | None]:
@@ -93,7 +101,7 @@ class Expectation:
         for record in records_of(logs.get(self.source, {})):
             identity = None
             if record.value is not None:
-                identity = identify(self.source_identity or self.identity, record)
+                identity = identify(self.identity_in(self.source), record)
                 if self.alternatives and identity not in by_identity:
                     continue
                 by_input_key[record.key] = by_identity.get(identity)
@@ -117,21 +125,43 @@ def as_bytes(value: object) -> bytes:
 
 
 def identify(identity: str, record: ConsumedRecord) -> bytes | None:
-    """Returns the record's identity, or None for a tombstone without it.
+    """Returns the record's identity, shortened if it is long, or None for a tombstone without it.
 
     Raises UsageError for any other record without it.
     """
-    kind, _, name = identity.partition(":")
-    if kind == "header":
-        found = dict(record.headers).get(name)
-    elif kind == "json":
-        found = _json_field(record.value, name)
-    else:
-        found = record.key if kind == "key" else record.value
+    found = _read_identity(identity, record)
     if found is None and record.value is not None:
         where = f"{record.topic}-{record.partition} offset {record.offset}"
         raise UsageError(f"the record at {where} has no identity {identity!r}")
     return found
+
+
+def shorten_record(entries: Iterable[Expectation], record: ConsumedRecord) -> ConsumedRecord:
+    """Shortens the long fields of a record that was just read.
+
+    This is the last place that has the whole value, so it keeps all that the entries read from a long one.
+    """
+    value = record.value
+    if value is not None and len(value) > MAX_BYTES:
+        names = [entry.identity_in(record.topic) for entry in entries if record.topic in entry.topics]
+        value = LongValue(shorten(value), {name: _read_identity(name, record) for name in names})
+    headers = tuple((name, data and shorten(data)) for name, data in record.headers)
+    return replace(record, key=record.key and shorten(record.key), value=value, headers=headers)
+
+
+def _read_identity(identity: str, record: ConsumedRecord) -> bytes | None:
+    kind, _, name = identity.partition(":")
+    if kind == "header":
+        found = dict(record.headers).get(name)
+    elif kind == "key":
+        found = record.key
+    elif isinstance(record.value, LongValue):
+        found = record.value.identities.get(identity)
+    elif kind == "json":
+        found = _json_field(record.value, name)
+    else:
+        found = record.value
+    return found and shorten(found)
 
 
 def _json_field(value: bytes | None, path: str) -> bytes | None:

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.applications.logs import Log
-from kcontroller_chaos.analysis.clients.records.values import as_data, as_text
+from kcontroller_chaos.analysis.clients.records.values import LongValue, as_data, as_text
 from kcontroller_chaos.history.operations import Operation
 from pytest_kcontroller.cluster.records import ConsumedRecord
 
@@ -43,7 +43,7 @@ def _log(topic: str, stored: Mapping[str, Any]) -> Log:
 
 def _row(record: ConsumedRecord) -> list[object]:
     headers = [[name, _text(value)] for name, value in record.headers]
-    return [record.offset, record.leader_epoch, record.timestamp_ms, _text(record.key), _text(record.value), headers]
+    return [record.offset, record.leader_epoch, record.timestamp_ms, _text(record.key), _dump(record.value), headers]
 
 
 def _record(topic: str, partition: int, row: Sequence[Any]) -> ConsumedRecord:
@@ -55,9 +55,21 @@ def _record(topic: str, partition: int, row: Sequence[Any]) -> ConsumedRecord:
         leader_epoch=leader_epoch,
         timestamp_ms=timestamp_ms,
         key=_data(key),
-        value=_data(value),
+        value=_load(value),
         headers=tuple((name, _data(text)) for name, text in headers),
     )
+
+
+def _dump(value: bytes | None) -> object:
+    if not isinstance(value, LongValue):
+        return _text(value)
+    return {"short": as_text(value), "identities": {name: _text(data) for name, data in value.identities.items()}}
+
+
+def _load(value: str | dict[str, Any] | None) -> bytes | None:
+    if not isinstance(value, dict):
+        return _data(value)
+    return LongValue(as_data(value["short"]), {name: _data(text) for name, text in value["identities"].items()})
 
 
 def _text(data: bytes | None) -> str | None:

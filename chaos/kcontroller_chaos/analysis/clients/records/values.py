@@ -1,17 +1,52 @@
-"""A record's value as the operations store it: its bytes as UTF-8, with Python's `surrogateescape` for invalid ones."""
+"""A record's value as the operations store it: its bytes as UTF-8, with Python's `surrogateescape` for invalid ones.
+
+A long value is stored in a short form, which identifies it as well.
+"""
 
 from __future__ import annotations
 
 import base64
+import hashlib
 import re
-from collections.abc import Iterable, Set
-from typing import Any
+from collections.abc import Iterable, Mapping, Set
+from typing import Any, Self
 
 BASE64 = "value_base64"
 """The field in which a client prints any bytes."""
 EXACT_SCHEMA = 21
 """Earlier runs replaced the invalid bytes of the records that they read."""
+MAX_BYTES = 1024
+"""A longer value is shortened."""
+BEGINNING_CHARS = 100
+_CONTENTS = ("plain text", "ASCII", "UTF-8", "binary data")
+"""What a value consists of, from the easiest to decode to the hardest."""
+_SHORTENED = re.compile(rf"\.\.\. \(\d+ bytes of ({'|'.join(_CONTENTS)}), SHA-256 [0-9a-f]{{64}}\)\Z")
 _ESCAPED = re.compile("[\udc80-\udcff]")
+
+
+class LongValue(bytes):
+    """The short form of a record's value, with the `identities` that were read from the whole value, by name."""
+
+    identities: Mapping[str, bytes | None]
+
+    def __new__(cls, short: bytes, identities: Mapping[str, bytes | None]) -> Self:
+        value = super().__new__(cls, short)
+        value.identities = identities
+        return value
+
+
+def shorten(data: bytes) -> bytes:
+    """Replaces long data with its beginning, size and digest. Distinct data stay distinct, and short data unchanged."""
+    if len(data) <= MAX_BYTES:
+        return data
+    text = as_text(data)
+    contents = _CONTENTS[_rank_characters(text)]
+    digest = hashlib.sha256(data).hexdigest()
+    return as_data(f"{text[:BEGINNING_CHARS]}... ({len(data)} bytes of {contents}, SHA-256 {digest})")
+
+
+def as_short_text(data: bytes) -> str:
+    return as_text(shorten(data))
 
 
 def as_text(data: bytes) -> str:
@@ -56,13 +91,20 @@ def is_misprinted(printed: Set[str | None], stored: Set[str | None], unclaimed: 
 
 def is_plain(value: str) -> bool:
     """Whether every way of decoding gives the same text."""
-    return value.isascii() and value.isprintable()
+    return _difficulty(value) == 0
 
 
 def _difficulty(value: str | None) -> int:
-    """Ranks a tombstone, plain text, ASCII with control characters, other UTF-8, and bytes that are no UTF-8."""
+    """Ranks how hard a value is to decode. A tombstone is easiest, and a short form ranks as its whole value."""
     if value is None:
         return -1
+    if shortened := _SHORTENED.search(value):
+        return _CONTENTS.index(shortened[1])
+    return _rank_characters(value)
+
+
+def _rank_characters(value: str) -> int:
+    """Ranks plain text, ASCII with control characters, other UTF-8, and bytes that are no UTF-8."""
     if value.isascii():
         return 0 if value.isprintable() else 1
     return 3 if _ESCAPED.search(value) else 2
