@@ -173,14 +173,18 @@ class Client:
         self.status = status
 
     async def _read(self, on_step: Callable[[Step], None]) -> None:
-        if self._reader.poll() % BLOCK_BYTES:
-            self._writes_blocks = False
-        self._check_size()
+        self._poll()
         while self._reader.behind:
             for line in self._reader.read():
                 self._parse(line, on_step)
             await asyncio.tasks.sleep(0)  # lets other tasks run, such as faults
-            self._check_size()
+            self._poll()
+
+    def _poll(self) -> None:
+        """Dates the new output. A backlog must not delay this, or the time to read it would look like an outage."""
+        if self._reader.poll() % BLOCK_BYTES:
+            self._writes_blocks = False
+        self._check_size()
 
     def _parse(self, line: Line, on_step: Callable[[Step], None]) -> None:
         if line.truncated:
