@@ -55,7 +55,7 @@ def test_duplicates_retries_and_errors(kcluster: KCluster, chaos: Any, client: s
     with CLIENTS[client](kcluster.bootstrap_servers, idempotent=idempotent) as send:
         with chaos.fault("drop_reply", request="Produce"):
             assert send(b"dropped") is None
-        with chaos.fault("produce_error", error="REQUEST_TIMED_OUT"):
+        with chaos.fault("produce_error", error="REQUEST_TIMED_OUT", count=1):
             assert send(b"timed out") is None
         with chaos.fault("produce_error", error="NOT_ENOUGH_REPLICAS", count=2):
             assert send(b"retried") is None

@@ -455,7 +455,9 @@ def test_an_error_after_the_append_leaves_the_record(kcluster: KCluster, chaos: 
     kcluster.check()
 
 
-@pytest.mark.parametrize("end", [{"duration_s": 60}, {"until": "znode.created:/end"}], ids=["duration_s", "until"])
+@pytest.mark.parametrize(
+    "end", [{"duration_s": 60}, {"until": "znode.created:/end"}, {}], ids=["duration_s", "until", "block"]
+)
 @pytest.mark.kcontroller(backend="sim", nodes=1)
 def test_the_fixture_hits_every_request_of_a_fault_with_an_end(
     kcluster: KCluster, chaos: Any, end: dict[str, object]
