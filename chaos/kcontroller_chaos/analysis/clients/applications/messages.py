@@ -153,6 +153,20 @@ class Messages:
             if message.copies and message.identity is not None and not message.expected
         ]
 
+    def equal_records(self) -> list[list[ConsumedRecord]]:
+        """Returns the groups of records that have the same key and value, but that no report shows to be one message.
+
+        Tombstones and the records of `kcluster.produce`, which only it reports with `acks`, are left out.
+        """
+        groups = defaultdict[object, list[ConsumedRecord]](list)
+        for index, record in enumerate(self._stored):
+            if index in self._foreign or record.value is None:
+                continue
+            message = self._of_record.get(index)
+            if message is None or (record is message.copies[0] and all(sent.acks is None for sent in message.sends)):
+                groups[record.key, record.value].append(record)
+        return [records for records in groups.values() if len(records) > 1]
+
     @cached_property
     def earlier_identities(self) -> set[Hashable]:
         """The identities of the records of earlier tests."""

@@ -73,6 +73,8 @@ class Topic:
     past: Past = field(default_factory=Past)
     began_us: int = -FOREVER
     """When the test got a cluster that earlier tests had used."""
+    is_tracked: bool = True
+    """False for a topic that the test only wrote. Nothing but its duplicates can be checked."""
     logs: Mapping[int, Log] = field(default_factory=dict)
 
     @property

@@ -40,6 +40,10 @@ DECLARED_SINK = "declared sink"
 """The kind of the findings on `Topic.sinks`."""
 IDLE = "idle"
 """The kind of the doubts of a check that had nothing to compare."""
+EQUAL = "equal"
+"""The kind of the findings on records without an identity that have the same key and value."""
+RESENT = "resent"
+SEVERAL_TOPICS = "several topics"
 TOPIC_DELETED = "topic-deleted"
 ABORTED = "transaction-aborted"
 MAX_IDENTITY_CHARS = 200
@@ -161,10 +165,15 @@ class TopicCheck:
             text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
             if not any(map(messages.due, topic.consumers)):
                 yield Finding(NOTHING_LOST, IDLE, f"{text}; name its messages with `expect`", is_doubt=True)
-            if all(message.identity is None for message in messages.all):
+            if all(message.identity is None for message in messages.all) and not self._compares_contents:
                 yield Finding(NO_DUPLICATES, IDLE, text, is_doubt=True)
         elif topic.expected and not any(message.copies for message in messages.all):
             yield Finding(NO_DUPLICATES, IDLE, f"no expected message is in {topic.name!r}", is_doubt=True)
+
+    @property
+    def _compares_contents(self) -> bool:
+        """Whether there are records that only their keys and values can tell apart."""
+        return self._topic.identity is None and bool(self._messages.own_records)
 
     def unseen_duplicates(self) -> Iterator[Finding]:
         """Yields a doubt if a removed record may have been a duplicate."""
@@ -233,7 +242,7 @@ class TopicCheck:
     @property
     def can_find_duplicates(self) -> bool:
         topic = self._topic
-        has_only_final_values = bool(topic.final) and not self._messages.all
+        has_only_final_values = bool(topic.final) and not self._messages.own_records and not self._messages.all
         return bool(topic.consumers) or not (topic.allow_duplicates or has_only_final_values)
 
     @property
@@ -426,7 +435,11 @@ class TopicCheck:
                 else:
                     text += "the application or its client sent it again"
                     faults = self._during(0, FOREVER)
-                yield Finding(NO_DUPLICATES, "resent", f"{text}, {faults}")
+                yield Finding(NO_DUPLICATES, RESENT, f"{text}, {faults}")
+        for first, *others in self._messages.equal_records() if self._compares_contents else ():
+            for again in others:
+                text = f"{format_data(first.value)} is {self._place(first)}, and with the same key {self._place(again)}"
+                yield Finding(NO_DUPLICATES, EQUAL, f"{text}, {self._during(0, FOREVER)}")
 
     def _check_copies_across_topics(self) -> Iterator[Finding]:
         if self._topic.alternative_of:  # the main topic reports for all
@@ -435,7 +448,7 @@ class TopicCheck:
             if len(by_topic) > 1:
                 places = " and also ".join(map(self._place, by_topic.values()))
                 text = f"{format_data(identity, MAX_IDENTITY_CHARS)} is {places}, {self._during(0, FOREVER)}"
-                yield Finding(NO_DUPLICATES, "several topics", text)
+                yield Finding(NO_DUPLICATES, SEVERAL_TOPICS, text)
 
     def _check_expected(self) -> Iterator[Finding]:
         yield from self._unread(NOTHING_UNEXPECTED)

@@ -19,19 +19,21 @@ from tests.tools.histories.record_topics import (
 
 RETRIED = "violated: b'a' is at t-0 offset 0 and again at t-0 offset 1; cause: a producer sent it again*"
 RESENT = "violated: b'a' is at t-0 offset 0 and again *cause: the application or its client sent it again*"
+EQUAL = "violated: b'a' is at t-0 offset 0, and with the same key at t-0 offset 1*"
 REPEATED = "violated: consumer 'c' processed b'a' * and again at *"
 
 
 @pytest.mark.parametrize(
     ("tracked", "patterns"),
     [
-        rule("equal sends", topic("a a", sent="a a")),
+        rule("equal sends", topic("a a", sent="a a"), EQUAL),
+        rule("equal records of `produce`", topic("a a", sent=sends("a@0 a@1", acks=-1))),
         rule("copy after the report", topic("a a", sent="a@0"), RETRIED),
         rule("copy before the report", topic("a a", sent="a@1"), RETRIED),
         rule("another key", topic("j=a k=a", sent="a@0")),
-        rule("another timestamp", topic("a a", sent=sends("a@0", timestamp_ms=0))),
+        rule("another timestamp", topic("a a", sent=sends("a@0", acks=-1, timestamp_ms=0))),
         rule("the send's timestamp", topic("a a", sent=sends("a@0", timestamp_ms=1)), RETRIED),
-        rule("an unacknowledged send owns the copy", topic("a a", sent=sends("a", acknowledged=False) + sends("a"))),
+        rule("after a timeout", topic("a a", sent=sends("a", acknowledged=False) + sends("a")), EQUAL),
         rule("aborted copy", topic("!a a", expect="a")),
         rule("earlier test's copy", topic("a a", sent="a", **after_earlier_test(1))),
         rule("equal sends with an identity", topic("a a", sent="a a", identity=VALUE), RESENT),
@@ -40,7 +42,8 @@ REPEATED = "violated: consumer 'c' processed b'a' * and again at *"
         rule("unread", topic(logs("a", doubt="cut"), sent="a"), "unknown: cut"),
         rule("no topic", topic({}, sent="a"), "unknown: the topic 't' does not exist"),
         rule("removed", topic(logs("_", start=1), sent="a@0"), "unknown: *retention*"),
-        rule("nothing reported", topic("a a"), "unknown: no record of 't' was acknowledged"),
+        rule("nothing reported", topic("a a"), EQUAL),
+        rule("nothing written", topic(""), "unknown: no record of 't' was acknowledged"),
         rule("nothing arrived", topic("", expect="a"), "unknown: no expected message is in 't'"),
         rule("some arrived", topic("a", expect="a b")),
         rule("nothing expected", topic("", expect="")),
@@ -57,7 +60,7 @@ def test_the_copies_in_a_deleted_topic_are_unknown():
 @pytest.mark.parametrize(
     ("tracked", "patterns"),
     [
-        rule("equal sends", topic("a a", sent="a a", processed="a a")),
+        rule("equal sends", topic("a a", sent=sends("a a", acks=-1), processed="a a")),
         rule(
             "repeated",
             topic("a", sent="a", processed="a a a"),

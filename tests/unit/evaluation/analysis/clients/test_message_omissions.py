@@ -25,7 +25,7 @@ def evaluated(tracked, history=QUIET):
         rule("removed", topic(logs("_ a", start=1), sent="a"), "not every record of 't' could be compared: retention*"),
         rule("complete", topic("a", sent="a")),
         rule("may repeat", topic(logs("_ a", start=1), sent="a", processed="a", allow_duplicates=True)),
-        rule("only final values", topic(logs("_ k=a", start=1), final={b"k": b"a"})),
+        rule("only final values", topic(logs("_ k=a", start=1), final={b"k": b"a"}), "not every record*"),
     ],
 )
 def test_a_removed_record_may_have_been_a_duplicate(tracked, patterns):
