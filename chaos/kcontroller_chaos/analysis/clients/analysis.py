@@ -137,7 +137,11 @@ class Analysis:
         self.hidden_faults = ledger.availability.hidden_faults(history)
         produced = [message for partition in logs.partitions.values() for message in partition.produced.values()]
         self.counts = self._count(history, ledger, causes, logs, produced)
+        self.examples = {"duplicates": logs.first_duplicate, "reprocessed": consumers.first_reprocessed}
+        """For these counts, a description of one record."""
         self._add_command_counts(history, commands, consumers, produced)
+        if any(command.expect for command in commands.values()):
+            self._add_expected_counts(history, commands, logs.duplicated)
         sends = ledger.availability.sends
         is_unsupported = self._missing_feature and not self.counts["acknowledged"]
         self.outages = PartitionOutages(history, sends) if sends and not is_unsupported else None
@@ -201,7 +205,7 @@ class Analysis:
             rewritten=logs.rewritten.total() if measured and has_reads else None,
             rewritten_by_cause=dict(sorted(logs.rewritten.items())),
             diverged_by_cause=dict(logs.replicas.diverged),
-            duplicates=logs.duplicated if produced and not self.duplicates.undecided else None,
+            duplicates=logs.duplicated.total() if produced and not self.duplicates.undecided else None,
             isr_shrinks=causes.isr_shrinks,
             client_unavailable_s=unavailable_s,
         )
@@ -214,10 +218,20 @@ class Analysis:
             self.counts["reprocessed"] = consumers.reprocessed
         if abandoned := sum(message.abandoned for message in produced):
             self.counts["abandoned"] = abandoned
-        if any(command.expect for command in commands.values()):
-            from kcontroller_chaos.analysis.clients.applications.arrivals import (
-                arrivals,  # most campaigns do not need the checker
-            )
 
-            self.counts["expected"] = arrivals(history).expected
-            self.counts["expected_lost"] = arrivals(history).lost
+    def _add_expected_counts(
+        self, history: History, commands: Mapping[str, Application], duplicated: Counter[str]
+    ) -> None:
+        """`duplicated` has the copies of the records that steps reported, which may be the same ones."""
+        from kcontroller_chaos.analysis.clients.applications.arrivals import (
+            arrivals,  # most campaigns do not need the checker
+        )
+
+        result = arrivals(history)
+        self.counts["expected"] = result.expected
+        self.counts["expected_lost"] = result.lost
+        copies = (duplicated | result.duplicated).total()
+        is_counted = all(topic in result.duplicated for command in commands.values() for topic in command.outputs)
+        is_known = copies or (is_counted and not self.duplicates.undecided)
+        self.counts["duplicates"] = copies if is_known else None
+        self.examples["duplicates"] = result.first_duplicate or self.examples["duplicates"]

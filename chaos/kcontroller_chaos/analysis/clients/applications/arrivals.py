@@ -22,6 +22,8 @@ from kcontroller_chaos.analysis.clients.applications.tracked import (
     NO_DUPLICATES,
     NOTHING_LOST,
     NOTHING_UNEXPECTED,
+    RESENT,
+    SEVERAL_TOPICS,
     Finding,
     TopicCheck,
 )
@@ -78,6 +80,9 @@ class Arrivals:
         self.empty_when_healed: set[str] = set()
         self.expected = 0
         self.checks = 0
+        self.duplicated = Counter[str]()
+        """The extra copies of messages in each output that was read to its end."""
+        self.first_duplicate = ""
         for step in history.operations():
             if step["type"] == OK:
                 self._add(step)
@@ -215,7 +220,9 @@ class Arrivals:
             excuses[FINAL_VALUES] = next(iter(unreached.values()))
         unprocessed = {name: self._backlog.unprocessed(topic, name) for name in topic.consumers}
         delayed = self._backlog.delayed(entry) if topic.consumers else {}
-        for finding in check.findings():
+        findings = list(check.findings())
+        self._count_copies(topic, findings)
+        for finding in findings:
             if finding.check in requested:
                 backlog = unprocessed[finding.consumer] if finding.consumer else unreached
                 excuse = backlog.get(finding.absent) or excuses.get(finding.check)
@@ -225,6 +232,13 @@ class Arrivals:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
         self.notes += check.omissions(requested)
+
+    def _count_copies(self, topic: Topic, findings: Sequence[Finding]) -> None:
+        copies = [finding for finding in findings if finding.kind in (RESENT, SEVERAL_TOPICS)]
+        if copies or not any(log.doubt for log in topic.logs.values()):
+            self.duplicated[topic.name] = len(copies)
+        if copies and not self.first_duplicate:
+            self.first_duplicate = copies[0].text
 
     def _consumers(self, topic: str) -> dict[str, list[Mention]]:
         names = [name for name, application in self._applications.items() if topic in application.consumes]

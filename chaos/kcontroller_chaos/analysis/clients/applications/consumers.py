@@ -16,6 +16,7 @@ from kcontroller_chaos.analysis.clients.records.ledger import Ledger
 from kcontroller_chaos.analysis.clients.records.tally import Tally
 from kcontroller_chaos.analysis.clients.records.values import describe_misprint, is_misprinted, quote_value
 from kcontroller_chaos.analysis.health.model import step_us
+from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.analysis.tolerances import STEP_US
 from kcontroller_chaos.history.operations import EXITED, OK
 from kcontroller_chaos.history.read import History
@@ -35,6 +36,7 @@ class Consumers:
         self._step_us = step_us(history)
         self._causes = causes
         self.reprocessed: int | None = None
+        self.first_reprocessed = ""
         self._restarts = {name: last_restart(history, name) for name in ledger.applications}
         self._why_behind = {name: restart.why_behind() for name, restart in self._restarts.items() if restart}
         for name, application in ledger.applications.items():
@@ -60,6 +62,9 @@ class Consumers:
             for value in partition.produced:
                 if times_us := application.processed.get((topic, value)):
                     self.reprocessed = (self.reprocessed or 0) + len(times_us) - 1
+                    if len(times_us) > 1 and not self.first_reprocessed:
+                        when = f"at {seconds(times_us[0])} and again at {seconds(times_us[1])}"
+                        self.first_reprocessed = f"the consumer {name} processed {quote_value(value)} of {tp} {when}"
 
             log = partition.committed_log()
             if log is None:

@@ -77,7 +77,9 @@ class FinalLogs:
         """The records that are no longer where a consumer read them, by cause."""
         self.first_losses: dict[str, Loss] = {}
         """The earliest loss whose term is known, for the figures `records_lost` and `offsets_rewritten`."""
-        self.duplicated = 0
+        self.duplicated = Counter[str]()
+        """The extra copies of records, by topic."""
+        self.first_duplicate = ""
 
         self.partitions: dict[TopicPartition, PartitionLedger] = {}
         """Those of the topics that were not deleted."""
@@ -246,14 +248,17 @@ class FinalLogs:
         for record in log:
             if record.value is not None and record.value in partition.produced:
                 copies.setdefault(record.value, []).append(record)
-        self.duplicated += sum(record.value in partition.stray_values for record in log)
+        for record in log:
+            if record.value in partition.stray_values:
+                self._count_copies(tp, record, 1, "in another partition")
 
         skipped: set[str] = set()
         for value, records in copies.items():
             produced = partition.produced[value]
             first = records[0]
             last = records[-1]
-            self.duplicated += len(records) - 1
+            if len(records) > 1:
+                self._count_copies(tp, last, len(records) - 1, f"at offset {first.offset}")
             if not produced.idempotent and produced.resends is None:
                 if produced.outcome == OK or len(records) > 1:
                     skipped.add(_RETRYING if produced.by_command else _RESENDING)
@@ -272,6 +277,11 @@ class FinalLogs:
                 )
         for why in sorted(skipped):
             self.duplicates.skip(tp, why)
+
+    def _count_copies(self, tp: TopicPartition, copy: Record, copies: int, original: str) -> None:
+        self.duplicated[tp.topic] += copies
+        if not self.first_duplicate:
+            self.first_duplicate = f"{quote_value(copy.value)} is at {tp} offset {copy.offset}, and also {original}"
 
     def _check_origin(
         self,

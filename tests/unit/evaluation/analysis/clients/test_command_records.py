@@ -62,6 +62,8 @@ def test_duplicates_are_counted_and_limited() -> None:
     run.end(*log("a", "b", "b"))
     assert not run.having("violated", max_records_duplicated=1)
     assert set(run.having("violated", max_records_duplicated=0)) == {"max_records_duplicated"}
+    seen = run.having("violated", max_records_duplicated=0)["max_records_duplicated"]["seen"]
+    assert seen.endswith("'b' is at t-0 offset 2, and also at offset 1")
     assert any("only `max_records_duplicated` or" in note for note in run.verdicts()["notes"])
 
 
@@ -214,7 +216,8 @@ def test_a_consumer_that_skips_is_violated_and_one_that_is_behind_is_unknown(pro
     assert PROCESSED in run.having(verdict)
     figures = run.verdicts()["figures"]
     assert figures["records_skipped"] == {"held": 0, "violated": 1, "unknown": None}[verdict]
-    assert ("max_records_reprocessed" in run.having("violated", max_records_reprocessed=0)) == (processed == "abbc")
+    missed = run.having("violated", max_records_reprocessed=0).get("max_records_reprocessed", {"seen": ""})
+    assert ("the consumer own processed 'b' of t-0 at " in missed["seen"]) == (processed == "abbc")
 
 
 def test_a_consumer_need_not_process_what_the_log_lost_or_what_came_after_its_wait() -> None:

@@ -149,6 +149,21 @@ def test_invalid_alternatives_and_readiness_checks_are_rejected(keys, key):
     assert problem[0] == key
 
 
+@pytest.mark.parametrize(
+    ("output", "dead", "copies"),
+    [
+        (read("out", b"ab"), b"", 0),
+        (read("out", b"abaa"), b"", 2),
+        (read("out", b"ab"), b"b", 1),
+        (read("out", b"ab", doubt="no leader"), b"", None),
+    ],
+)
+def test_copies_of_expected_messages_are_counted(output, dead, copies):
+    verdicts = evaluate(RELAY | {"alternatives": ["dead"]}, [read("in", b"ab"), output, read("dead", dead)])
+    assert verdicts["figures"]["records_duplicated"] == copies
+    assert (f"{copies} duplicated in the log" in _figure_items(verdicts)) == bool(copies)
+
+
 def test_the_summary_counts_the_expected_messages():
     printed = [step("client-expect", "out", value=value) for value in "ab"]
     summary = list(_figure_items(evaluate({"topic": "out"}, [*printed, read("out", b"a")])))
