@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,7 +17,6 @@ from pytest_kcontroller.plugin.rebalancing import Sizes, Topics
 from pytest_kcontroller.utils.wording import abridge
 
 _MAX_NAMED = 5
-_USUAL_REPLICAS = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,43 +87,39 @@ def _check_no_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:
     if layout.moving:
         what = f"shows reassignments in progress: {abridge(layout.moving, limit=_MAX_NAMED)}"
         raise UsageError(what, where=str(path), hint="wait until they are complete or cancel them, and export again")
-    if layout.states and (suspects := list(_find_unmarked_moves(layout, live))):
-        what = (
-            "these partitions have a replica out of sync, and may have extra replicas, so they seem to be moving: "
-            f"{abridge(suspects, limit=_MAX_NAMED)}"
-        )
-        if layout.from_kcat:
-            remedy = "if they are not moving, use the output of kafka-topics --describe"
-        else:
-            remedy = "if that replica's broker is down, pass the output of kafka-broker-api-versions as --racks"
-        hint = f"wait and export again; {remedy}"
-        raise UsageError(what, where=str(path), hint=hint)
+    if layout.states:
+        _check_no_unmarked_moves(path, layout, live)
 
 
-def _find_unmarked_moves(layout: Layout, live: LiveBrokers) -> Iterator[str]:
-    """Only a partition without a live lagging replica shows the replication factor, because the others may be moving.
-
-    If a topic has none, kcat's output tells nothing. kafka-topics usually marks moves, so its counts are believed unless
-    they are unusually high.
-    """
+def _check_no_unmarked_moves(path: Path, layout: Layout, live: LiveBrokers) -> None:
+    """Only a partition without a live lagging replica shows the replication factor, because the others may be moving."""
 
     def lags(topic: str, number: int) -> bool:
         replicas = layout.topics[topic][number]
         isr = layout.states[topic, number].isr
         return bool({*replicas}.difference(isr, live.down(replicas)))
 
-    lagging = {partition for partition in layout.states if lags(*partition)}
+    lagging = [partition for partition in layout.states if lags(*partition)]
     settled: dict[str, list[int]] = {}
     for topic, number in layout.states.keys() - lagging:
         settled.setdefault(topic, []).append(len(layout.topics[topic][number]))
-    believed = 0 if layout.from_kcat else max([_USUAL_REPLICAS, *map(max, settled.values())])
+    factors = {topic: min(counts) for topic, counts in settled.items()}
+    suspects = [f"{topic}-{n}" for topic, n in lagging if len(layout.topics[topic][n]) > factors.get(topic, 0)]
+    if not suspects:
+        return
 
-    for topic, partitions in layout.topics.items():
-        counts = list(map(len, partitions))
-        fewest = min(settled.get(topic) or [believed, *counts])
-        for number, count in enumerate(counts):
-            if count > fewest and (topic, number) in lagging:
-                yield f"{topic}-{number}"
+    what = (
+        "these partitions have a replica out of sync, and may have extra replicas, so they seem to be moving: "
+        f"{abridge(suspects, limit=_MAX_NAMED)}"
+    )
+    remedies = ["wait and export again"]
+    if not live.lists:
+        remedies.append("if that replica's broker is down, pass the output of kafka-broker-api-versions as --racks")
+    remedies.append("if a live broker never catches up, stop it first")
+    if unsettled := sorted({topic for topic, _ in lagging} - factors.keys()):
+        names = abridge(unsettled, limit=_MAX_NAMED)
+        what += f"; no partition is settled in {names}, so the replication factor is unknown"
+    raise UsageError(what, where=str(path), hint="; ".join(remedies))
 
 
 def _check_enough(topics: Topics, brokers: Sequence[int]) -> None:

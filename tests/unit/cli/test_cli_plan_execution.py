@@ -232,7 +232,9 @@ def test_kcat_shows_a_move_of_all_partitions_of_a_topic(capsys, partitions, repl
     [
         pytest.param([("1,2,3", "1,2,3"), ("4,5,2,3,1", "2,3,1")], 2, id="one moves"),
         pytest.param([("4,5,1,2,3", "1,2,3"), ("4,5,2,3,1", "2,3,1")], 2, id="all move"),
-        pytest.param([("1,2,3", "1,2"), ("2,3,1", "2,1")], 0, id="a broker is down"),
+        pytest.param([("1,2,3", "1,2"), ("2,3,1", "2,1")], 2, id="all move or lag"),
+        pytest.param([("3,1", "1"), ("3,2", "2")], 2, id="all move with one replica"),
+        pytest.param([("1,2,3", "1,2"), ("2,4,1", "2,4,1")], 0, id="one lags"),
         pytest.param([("1,2,3", "1,2,3"), ("2,3,1,4", "2,3,1,4")], 0, id="more replicas in sync"),
     ],
 )
@@ -247,6 +249,18 @@ def test_kafka_topics_may_show_a_move_without_marking_it(capsys, states, status)
     text = summary(capsys, "topics.txt", *drain, status=status)
 
     assert ("seem to be moving" in text) == bool(status)
+
+
+@pytest.mark.parametrize(("live", "status"), [((1, 2, 3, 4), 2), ((1, 2, 4), 0)], ids=["live", "down"])
+def test_a_topic_is_settled_if_the_broker_that_lags_is_known_to_be_down(capsys, live, status):
+    export(live=live)
+    header = "Topic: orders\tPartitionCount: 1\tReplicationFactor: 3\tConfigs: \n"
+    Path("topics.txt").write_text(f"{header}\tTopic: orders\tPartition: 0\tLeader: 1\tReplicas: 1,3,2\tIsr: 1,2\n")
+    drain = ["--assignment", "fewest-moves", "--brokers", "1,2,4", "--racks", "racks.txt"]
+
+    text = summary(capsys, "topics.txt", *drain, status=status)
+
+    assert ("no partition is settled in orders" in text) == bool(status)
 
 
 @pytest.mark.parametrize("status", [0, 1])
