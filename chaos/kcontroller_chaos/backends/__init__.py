@@ -237,6 +237,8 @@ BACKENDS = (
 )
 NAMES = tuple(backend.name for backend in BACKENDS)
 DEFAULT = BACKENDS[0].name
+IMPLIED = "implied"
+"""Stands for a backend that nobody chose. A `RunSpec` replaces it with the one that its campaign implies."""
 REAL = tuple(backend.name for backend in BACKENDS if not backend.simulated)
 REAL_BACKENDS_MARKER = "@pytest.mark.kcontroller(backends=[{}])".format(", ".join(f'"{name}"' for name in REAL))
 """The marker for a test that needs real sockets."""
@@ -273,7 +275,14 @@ def supporting(campaign: Campaign) -> tuple[Backend, ...]:
 
 
 def first_supporting(campaign: Campaign) -> Backend:
-    """Returns the first backend that can run the campaign, or else the default, whose check reports what is missing."""
+    """Returns the backend that the campaign asks for, or else the first that can run it, or else the default.
+
+    The check of that backend reports what is missing.
+    """
+    from kcontroller_chaos.campaign.kafka_keys import asks_for_kafka
+
+    if asks_for_kafka(campaign.text):
+        return with_releases()
     return next(iter(supporting(campaign)), BACKENDS[0])
 
 

@@ -35,7 +35,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         text = f"a setting of variant {name.upper()}: {keys}; may be repeated"
         add(f"--{name}", action="append", default=[], metavar="KEY=VALUE", help=text)
     add("--seeds", default="1..50", metavar="A..B", help="seeds to run in both variants (default: %(default)s)")
-    text = "how to run the cluster (default: sim; process with [system], kafka with settings that need it)"
+    text = "how to run the cluster (default: sim; process with [system], kafka if the file or a variant needs it)"
     arguments.add_backend(parser, text)
     server_options.add_arguments(parser)
     add("--jobs", type=int, metavar="N", help="number of parallel simulated runs (default: all cores)")
@@ -57,6 +57,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.campaign.kafka_keys import asks_for_kafka
     from kcontroller_chaos.campaign.seeds import parse_seeds
     from kcontroller_chaos.comparison import storage
     from kcontroller_chaos.evaluation.usage import Usage
@@ -80,7 +81,7 @@ def run(args: argparse.Namespace) -> int:
     needs_kafka = campaign.has_controllers or simulated.unsupported_setting(campaign) is not None
     if chosen is None and campaign.program is not None:
         spec = replace(spec, backend=backends.DEFAULT)
-    elif chosen is None and (RELEASE_KEY in a | b or needs_kafka):
+    elif chosen is None and (RELEASE_KEY in a | b or needs_kafka or asks_for_kafka(spec.campaign)):
         spec = replace(spec, backend=backends.with_releases().name)
     spec = replace(spec, zookeeper_image=server_options.zookeeper_image(args, spec.backend))
     executors.check(args, spec.backend)

@@ -26,7 +26,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="a run directory (one with a run.json), a campaign file or builtin:NAME",
     )
     add("--seed", type=int, metavar="N", help="with a campaign file: the seed to run (default: its first seed)")
-    text = f"with a campaign file: the backend (default: {backends.DEFAULT}, or the first that supports the file)"
+    text = f"with a campaign file: the backend (default: {backends.DEFAULT}, or the one that the file needs)"
     arguments.add_backend(parser, text)
     server_options.add_arguments(parser)
     parser.set_defaults(zookeeper=None)  # a run directory rejects any value
@@ -73,10 +73,11 @@ def run(args: argparse.Namespace) -> int:
     else:
         chosen = arguments.chosen_backend(args)
         choices = arguments.plugin_choices(args)
+        choices |= {"backend": chosen or backends.IMPLIED, "kafka_release": args.kafka_release}
         spec = RunSpec.from_file(args.what, seed=args.seed, out=args.out, controllers=args.controllers, **choices)
         backend = chosen or backends.first_supporting(spec.load_campaign()).name
         image = server_options.zookeeper_image(args, backend)
-        spec = replace(spec, backend=backend, kafka_release=args.kafka_release, zookeeper_image=image)
+        spec = replace(spec, backend=backend, zookeeper_image=image)
         spec.check()
         note_unused_in_runs([spec], judges_usage=False)
     batch = Batch(LazySequence(range(min(args.times, sys.maxsize)), lambda _: spec), verbose=args.verbose)
