@@ -46,6 +46,9 @@ kind = "kill"
 target = "rack:a"
 at_s = 3
 duration_s = 8
+
+[thresholds]
+faults_applied = 0  # a small plan is complete before the fault
 """
 
 

@@ -11,10 +11,11 @@ from kcontroller_chaos.audit.auditors import controller_responses
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.documents import Operation, Verdicts
 from kcontroller_chaos.evaluation.plan_duration import EXECUTE_PLAN
-from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord
+from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord, fault_records
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminFail, AdminInfo, AdminInvoke, AdminOk, PluginChosen, SelectorDiffered
 from pytest_kcontroller.model.history.codes import Note, NoteCode
+from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS
 
 # An operation's statuses, named as in Jepsen.
 OK = "ok"
@@ -42,6 +43,8 @@ class Plan:
     operations_ok: int = 1
     invariants_exercised: int = 1
     choices_differed: int = 0
+    fault_during_plan: bool = False
+    """Whether a fault must be active during each `execute_plan`."""
     durations_us: Mapping[str, int] = field(default_factory=dict)
     """The `duration_s` of each fault that has one."""
 
@@ -58,6 +61,7 @@ class Plan:
             operations_ok=int(thresholds.get("operations_ok", 1)),
             invariants_exercised=int(thresholds.get("invariants_exercised", 1)),
             choices_differed=int(thresholds.get("choices_differed", 0)),
+            fault_during_plan=bool((run.get("defaults") or {}).get("fault_during_plan")),
             durations_us={
                 action["id"]: action["duration_us"] for action in listed if type(action.get("duration_us")) is int
             },
@@ -102,6 +106,31 @@ def operation_shortfall(entries: Sequence[Operation], plan: Plan) -> str:
         return ""
     count = f"{succeeded} of {len(plan.operations)} operations succeeded{_threshold_note(plan.operations_ok)}"
     return "; ".join((count, *describe_unsuccessful(entries)))
+
+
+def overlap_shortfall(history: History, plan: Plan) -> str:
+    """Names an `execute_plan` that finished without meeting a fault. Returns an empty string if there is none."""
+    if not (plan.fault_during_plan and plan.faults and plan.faults_applied):
+        return ""
+    starts_us = {event["op"]: event["t_us"] for event in history.of(AdminInvoke) if event["action"] == EXECUTE_PLAN}
+    for event in history.of(AdminOk):
+        if event["op"] not in starts_us:
+            continue
+        start_us = starts_us[event["op"]]
+        end_us = event["t_us"]
+        if not any(_was_active(fault, start_us, end_us) for fault in fault_records(history)):
+            return (
+                f"no fault was active during the plan of {event['op']}, which took {(end_us - start_us) / 1e6:.2f} s; "
+                f'start a fault with `when = "znode.created:{REASSIGN_PARTITIONS}"`, '
+                "or set `fault_during_plan = false` in [campaign]"
+            )
+    return ""
+
+
+def _was_active(fault: FaultRecord, start_us: int, end_us: int) -> bool:
+    if fault.applied_us is None or fault.applied_us > end_us:
+        return False
+    return fault.healed_us is None or fault.healed_us >= start_us
 
 
 def choice_shortfall(history: History, plan: Plan) -> str:

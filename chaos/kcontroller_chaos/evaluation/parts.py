@@ -9,7 +9,14 @@ from kcontroller_chaos.analysis.clients.applications.rejoining import aborted_wh
 from kcontroller_chaos.analysis.clients.programs.write_availability import stuck_clients
 from kcontroller_chaos.analysis.faults import all_attempts, workload_faults
 from kcontroller_chaos.checking import InvariantEntry, Outcome
-from kcontroller_chaos.evaluation.coverage import OK, Plan, choice_shortfall, fault_shortfall, operation_shortfall
+from kcontroller_chaos.evaluation.coverage import (
+    OK,
+    Plan,
+    choice_shortfall,
+    fault_shortfall,
+    operation_shortfall,
+    overlap_shortfall,
+)
 from kcontroller_chaos.evaluation.documents import Operation, Part
 from kcontroller_chaos.evaluation.host_trouble import Trouble, describe_troubles, unrelated_violations
 from kcontroller_chaos.evaluation.outcome import invariants_verdict
@@ -57,7 +64,7 @@ def operations_part(
     if not detail:
         detail = stuck_clients(history) or exited_consumer(history)
     if not detail and plan is not None:
-        detail = choice_shortfall(history, plan)
+        detail = overlap_shortfall(history, plan) or choice_shortfall(history, plan)
 
     count = sum(operation["status"] == OK for operation in admin)
     total = len(admin if plan is None else plan.operations)

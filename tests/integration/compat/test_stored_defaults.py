@@ -21,6 +21,7 @@ LATER = {
     "allow_overlap": False,
     "count": 5,
     "default_loss_limit": True,
+    "fault_during_plan": True,
     "layout_configs": True,
     "plugin_defaults": "2.0",
     "probe": True,
@@ -33,7 +34,7 @@ LATER = {
     "strict_policies": True,
 }
 """Another value than the former one for each key."""
-STATED_OTHERWISE = ("count", "layout_configs", "probe", "skip_unread_nodes", "spread_s")
+STATED_OTHERWISE = ("count", "fault_during_plan", "layout_configs", "probe", "skip_unread_nodes", "spread_s")
 """A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
 KILL = """
 campaign = { name = "kill", duration_s = 6 }
