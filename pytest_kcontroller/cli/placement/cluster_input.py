@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 import os
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
@@ -104,7 +105,10 @@ def _check_no_unmarked_moves(path: Path, layout: Layout, live: LiveBrokers) -> N
     for topic, number in layout.states.keys() - lagging:
         settled.setdefault(topic, []).append(len(layout.topics[topic][number]))
     factors = {topic: min(counts) for topic, counts in settled.items()}
-    suspects = [f"{topic}-{n}" for topic, n in lagging if len(layout.topics[topic][n]) > factors.get(topic, 0)]
+    # Without a leader, no replica can catch up, and a plan moves none of them.
+    unsettled = sorted({topic for topic, n in lagging if layout.states[topic, n].leader >= 0} - factors.keys())
+    factors |= dict.fromkeys(unsettled, 0)
+    suspects = [f"{topic}-{n}" for topic, n in lagging if len(layout.topics[topic][n]) > factors.get(topic, math.inf)]
     if not suspects:
         return
 
@@ -116,7 +120,7 @@ def _check_no_unmarked_moves(path: Path, layout: Layout, live: LiveBrokers) -> N
     if not live.lists:
         remedies.append("if that replica's broker is down, pass the output of kafka-broker-api-versions as --racks")
     remedies.append("if a live broker never catches up, stop it first")
-    if unsettled := sorted({topic for topic, _ in lagging} - factors.keys()):
+    if unsettled:
         names = abridge(unsettled, limit=_MAX_NAMED)
         what += f"; no partition is settled in {names}, so the replication factor is unknown"
     raise UsageError(what, where=str(path), hint="; ".join(remedies))
