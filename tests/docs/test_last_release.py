@@ -25,7 +25,7 @@ from tests.tools.projects import install
 pytestmark = pytest.mark.slow
 
 RELEASE = "fa783c83"  # 2.1.0
-UPGRADED: dict[str, str] = {}
+UPGRADED: dict[str, str] = {"docs/2-other-uses/draining.md:237": "if no fault was active during the plan"}
 """The examples that no longer work, each with a phrase from CHANGELOG.md or changes/*.breaking.md."""
 
 PARTS = {"README.md": 5, "docs/1-manual": 58, "docs/2-other-uses": 68, "docs/3-reference": 59, "docs/examples": 37}
