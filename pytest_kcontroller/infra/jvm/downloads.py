@@ -13,11 +13,12 @@ import os
 import re
 import shutil
 import sys
+import zipfile
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.errors import EnvironmentFailure, full_disks, is_full
 from pytest_kcontroller.infra.cache import cache_directory
 from pytest_kcontroller.infra.jvm.fetchers import JARS, Jgo, Maven, find_fetcher, find_jgo, is_damaged
 from pytest_kcontroller.infra.jvm.maven_settings import central_restriction
@@ -39,6 +40,8 @@ STOP_S = 5.0
 LAST_LINES = 8
 LINE_CHARACTERS = 1000  # Maven puts the cause at the end of a long line
 PROGRESS_S = 5.0
+CONTENTS = ".contents"
+"""The file beside the jars that lists their names."""
 
 _PROBLEM = re.compile(r"^\[ERROR\] +\S|Exception")
 
@@ -47,6 +50,21 @@ def download_cache() -> Path:
     """Returns $KCONTROLLER_KAFKA_CACHE, or `kafka` in the cache directory (infra/cache.py)."""
     base = cache_directory() or Path("~/.cache/pytest-kcontroller")
     return Path(os.environ.get(CACHE_VARIABLE) or base / "kafka").expanduser().absolute()
+
+
+def find_damage(directory: Path) -> str | None:
+    """Names a jar that is truncated, or that CONTENTS lists and that is missing. It reads only the end of each jar."""
+    try:
+        listed = (directory / CONTENTS).read_text(encoding="utf-8", errors="replace").splitlines()
+    except OSError:  # the user's own jars, or a download before release 3.0
+        listed = []
+    present = {jar.name for jar in directory.glob("[!.]*.jar")}
+    for name in sorted({*listed, *present}):
+        if name not in present:
+            return f"{name} is missing"
+        if not zipfile.is_zipfile(directory / name):
+            return f"{name} is damaged"
+    return None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -79,6 +97,9 @@ class Download:
         return f"set {self.variable} to a directory with the jars"
 
     def is_complete(self) -> bool:
+        return self._is_present() and find_damage(self.directory) is None
+
+    def _is_present(self) -> bool:
         return os.path.exists(self.directory / self._main_jar)  # noqa: PTH110 - never raises
 
     def fetcher(self) -> Maven | Jgo:
@@ -87,19 +108,29 @@ class Download:
 
     async def fetch(self) -> Path:
         """Returns `directory`, after filling it if necessary. Raises EnvironmentFailure, or UsageError for the mirror."""
-        if not self.is_complete():
-            fetcher = self.fetcher()
+        if not self._is_present():
+            await self._fill()
+        elif (damage := find_damage(self.directory)) is not None:
+            report_progress(f"{damage} in {self.directory}")
             try:
-                async with self._lock():
-                    if not self.is_complete():
-                        await self._fetch_with_fallback(fetcher)
-            except OSError as error:
-                raise EnvironmentFailure(
-                    f"cannot write {self} to the cache of downloads: {error}",
-                    where=str(self.cache),
-                    hint=f"make room there, or set {CACHE_VARIABLE} to another directory",
-                ) from None
+                await self._fill()
+            except EnvironmentFailure as error:
+                message = f"{damage} in {self.directory}, and fetching it again failed: {error.what}"
+                raise EnvironmentFailure(message, where=error.where, hint=error.hint) from None
         return self.directory
+
+    async def _fill(self) -> None:
+        fetcher = self.fetcher()
+        try:
+            async with self._lock():
+                if not self.is_complete():
+                    await self._fetch_with_fallback(fetcher)
+        except OSError as error:
+            raise EnvironmentFailure(
+                f"cannot write {self} to the cache of downloads: {error}",
+                where=str(self.cache),
+                hint=f"make room there, or set {CACHE_VARIABLE} to another directory",
+            ) from None
 
     @contextlib.asynccontextmanager
     async def _lock(self) -> AsyncIterator[None]:
@@ -174,6 +205,8 @@ class Download:
                 elif is_damaged(jar):
                     hint = "try again; if that fails too, delete the file from the mirror or from Maven's repository"
                     raise EnvironmentFailure(f"cannot fetch {self}: {jar.name} is damaged", hint=hint)
+            names = sorted(jar.name for jar in (part / JARS).glob("*.jar"))
+            (part / JARS / CONTENTS).write_text("\n".join(names), encoding="utf-8")
             shutil.rmtree(self.directory, ignore_errors=True)  # what remains of jars that were partly deleted
             (part / JARS).rename(self.directory)
             log.unlink()
@@ -191,6 +224,8 @@ class Download:
         """Explains why a fetcher failed. On a full disk, it may have been unable to log the reason."""
         text = log.read_text(errors="replace")
         full = os.strerror(errno.ENOSPC)
+        if full in text and not is_full(self.cache) and (disks := full_disks()):  # Maven has its own repository
+            return EnvironmentFailure(f"cannot fetch {self}: {full}; {disks}", hint="free some space there")
         if full in text or shutil.disk_usage(self.cache).free == 0:
             return OSError(errno.ENOSPC, full)
         lines = [line.strip() for line in text.splitlines() if line.strip()]

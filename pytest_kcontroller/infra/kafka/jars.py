@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.jvm.downloads import Download, download_cache
+from pytest_kcontroller.infra.jvm.downloads import Download, download_cache, find_damage
 from pytest_kcontroller.infra.jvm.mirror import Mirror
 from pytest_kcontroller.infra.kafka import JARS_VARIABLE
 from pytest_kcontroller.infra.kafka.releases import artifacts, check_release
@@ -82,13 +82,17 @@ async def release_jars(version: str, paths: KafkaJarPaths) -> Path:
     """Returns the directory with a release's jars, fetching them if necessary.
 
     Raises UsageError for an unsupported version. Raises EnvironmentFailure if the release is not in the configured
-    directory, or if it cannot be fetched.
+    directory or is damaged there, or if it cannot be fetched.
     """
-    if (found := paths.find(version)) is not None:
-        return found
-    if paths.jars is not None:
-        raise not_installed(version, paths.jars, paths)
-    return await _download(version, paths).fetch()
+    download = _download(version, paths)
+    found = paths.find(version)
+    if paths.jars is None and found in (None, download.directory):
+        return await download.fetch()
+    if found is None:
+        raise not_installed(version, paths.jars or paths.cache, paths)
+    if (damage := find_damage(found)) is not None:
+        raise EnvironmentFailure(f"Kafka {version} cannot run: {damage}", where=str(found), hint="copy that jar again")
+    return found
 
 
 def _download(version: str, paths: KafkaJarPaths) -> Download:

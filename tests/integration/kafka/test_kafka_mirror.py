@@ -116,7 +116,7 @@ def coordinates(artifact: str) -> str:
 
 
 def fetch() -> list[str]:
-    return sorted(jar.name for jar in asyncio.run(release_jars(VERSION, KafkaJarPaths.of())).iterdir())
+    return sorted(jar.name for jar in asyncio.run(release_jars(VERSION, KafkaJarPaths.of())).glob("*.jar"))
 
 
 JARS = ["kafka_2.13-2.8.2.jar", "library-1.0.jar", "slf4j-log4j12-1.7.25.jar"]
@@ -187,6 +187,24 @@ def test_proxy_with_a_password(server: Server, monkeypatch: pytest.MonkeyPatch) 
             fetch()
         monkeypatch.setenv("http_proxy", f"http://{IN_URL}@{server.address}")
         assert fetch() == JARS
+
+
+@pytest.mark.parametrize(("state", "damage"), [("missing", Path.unlink), ("damaged", lambda jar: os.truncate(jar, 10))])
+def test_a_jar_that_breaks_in_the_cache_is_fetched_again_or_named(state, damage, repository, tmp_path, monkeypatch):
+    monkeypatch.setenv(MIRROR_VARIABLE, repository.as_uri())
+    fetch()
+    jar = KafkaJarPaths.of().find(VERSION) / "library-1.0.jar"
+    content = jar.read_bytes()
+    damage(jar)
+    assert fetch() == JARS
+    assert jar.read_bytes() == content
+
+    damage(jar)
+    next(repository.rglob("library-1.0.pom")).unlink()
+    with pytest.raises(EnvironmentFailure, match=rf"library-1\.0\.jar is {state} in .* fetching it again failed"):
+        fetch()
+    with pytest.raises(EnvironmentFailure, match=rf"cannot run: library-1\.0\.jar is {state}"):
+        asyncio.run(release_jars(VERSION, KafkaJarPaths(jars=jar.parent, cache=tmp_path)))
 
 
 def test_missing_or_truncated_jar_installs_nothing(repository: Path, monkeypatch: pytest.MonkeyPatch) -> None:
