@@ -5,7 +5,7 @@ Source: kafka.server.KafkaConfig.configDef() and LogConfig.configNames(), withou
 
 from __future__ import annotations
 
-__all__ = ["KAFKA_4_NAMES", "KAFKA_NAMES"]
+__all__ = ["KAFKA_4_NAMES", "KAFKA_4_TOPIC_NAMES", "KAFKA_NAMES"]
 
 _NAMES = """
 advertised.listeners alter.config.policy.class.name alter.log.dirs.replication.quota.window.num
@@ -150,3 +150,10 @@ share.fetch.max.fetch.records share.fetch.purgatory.purge.interval.requests tran
 """
 KAFKA_4_NAMES = frozenset(_ADDED_IN_4.split())
 """The broker settings that Kafka 4.0 to 4.4 have added."""
+
+_TOPIC_CONFIGS_ADDED_IN_4 = """
+errors.deadletterqueue.group.enable internal.segment.bytes max.decompressed.message.bytes remote.copy.lag.bytes
+remote.copy.lag.ms
+"""
+KAFKA_4_TOPIC_NAMES = frozenset(_TOPIC_CONFIGS_ADDED_IN_4.split())
+"""Tells a new topic config from a misspelt one while a campaign loads. The brokers decide which they take."""

@@ -29,6 +29,7 @@ from pytest_kcontroller.model.kafka_config import (
     KafkaSetting,
     unquoted_name,
 )
+from pytest_kcontroller.model.kafka_names import KAFKA_4_TOPIC_NAMES
 from pytest_kcontroller.utils.text import safe_repr
 
 __all__ = [
@@ -41,6 +42,7 @@ __all__ = [
     "ConfigType",
     "ValueType",
     "find_conflict",
+    "find_invalid_in_any_release",
     "find_invalid_topic_config",
     "format_config",
     "key_of",
@@ -271,12 +273,21 @@ def find_invalid_topic_config(config: Mapping[str, object]) -> InvalidSetting | 
     return find_conflict({name: format_config(value) for name, value in config.items()})
 
 
+def find_invalid_in_any_release(config: Mapping[str, object]) -> InvalidSetting | None:
+    """Like `find_invalid_topic_config`, before the nodes are known. Kafka 4's own configs are left to its brokers."""
+    return find_invalid_topic_config({name: value for name, value in config.items() if name not in KAFKA_4_TOPIC_NAMES})
+
+
 def unknown_topic_config(name: str) -> InvalidSetting:
-    """Returns the error for a name that is no topic config."""
+    """Returns the error for a name that is no topic config of Kafka 3.9."""
+    if name in KAFKA_4_TOPIC_NAMES:
+        return InvalidSetting(
+            name, f"{name} is a topic config of Kafka 4", "remove it, or choose a release that has it"
+        )
     if name in BROKER_KEYS:
         overrides = [key.name for key in _TOPIC_KEYS if key.synonym == name]
         hint = f"the topic config is `{overrides[0]}`" if overrides else "set it for the cluster"
         return InvalidSetting(name, f"{name} is a broker setting, not a topic config", hint)
-    close = difflib.get_close_matches(name, TOPIC_KEYS, n=1, cutoff=0.7)
-    hint = f"did you mean `{close[0]}`?" if close else "use a topic config of Kafka 3.9"
+    close = difflib.get_close_matches(name, [*TOPIC_KEYS, *sorted(KAFKA_4_TOPIC_NAMES)], n=1, cutoff=0.7)
+    hint = f"did you mean `{close[0]}`?" if close else "use one of Kafka's topic configs"
     return InvalidSetting(name, f"unknown topic config {safe_repr(name)}", hint)

@@ -107,7 +107,7 @@ def _served_versions() -> str:
     """What a node serves, as ApiVersions says it."""
     lines = ["| Request | Key | Versions | Served by |", "|---|---|---|---|"]
     for key, api in sorted(APIS.items()):
-        if key == ApiKey.OFFSET_FETCH:  # only sent, to Kafka's brokers
+        if key in (ApiKey.OFFSET_FETCH, ApiKey.LIST_GROUPS):  # only sent, to Kafka's brokers
             continue
         oldest = max(api.min_version, MIN_VERSIONS.get(key, 0))
         versions = str(oldest) if oldest == api.max_version else f"{oldest} to {api.max_version}"

@@ -22,6 +22,7 @@ from pytest_kcontroller.infra.kafka.config import is_dynamic_only_in_kafka
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
+from pytest_kcontroller.model.kafka_names import KAFKA_4_TOPIC_NAMES
 from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
@@ -62,9 +63,10 @@ class SetConfig(AdminAction):
     @property
     def needs_kafka(self) -> bool:
         """Whether only Apache Kafka brokers have the setting."""
-        return not self.topic and is_dynamic_only_in_kafka(self.setting)
+        return self.setting in KAFKA_4_TOPIC_NAMES if self.topic else is_dynamic_only_in_kafka(self.setting)
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+        await self._check_release(cluster)
         if self.needs_kafka or not cluster.has(ZNODES):  # only a broker can validate the first
             await self._request(cluster)
             return ()
@@ -72,6 +74,16 @@ class SetConfig(AdminAction):
         write = partial(configure, kind=kind, name=name, setting=self.setting, value=self.value)
         await cluster.write(f"{self.setting} was changed", write)
         return ()
+
+    async def _check_release(self, cluster: Cluster) -> None:
+        """Raises UsageError for a name that Kafka would store and ignore. Other checks report what no release takes."""
+        invalid = None
+        if not self.topic:
+            invalid = cluster.find_missing_setting(self.setting)
+        elif self.value and check_dynamic(self.setting, self.value, of_topic=True) is None:
+            invalid = await cluster.find_invalid_topic_config({self.setting: self.value})
+        if invalid is not None:
+            raise UsageError(invalid.what, hint=invalid.hint)
 
     async def _request(self, cluster: Cluster) -> None:
         if self.needs_kafka and cluster.has(REPORTS):  # only built-in nodes report

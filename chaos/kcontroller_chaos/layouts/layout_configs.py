@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from kcontroller_chaos.layouts.layout import Layout
-from pytest_kcontroller.model.topic_config import NO_EFFECT, TOPIC_KEYS, find_invalid_topic_config
+from pytest_kcontroller.model.kafka_names import KAFKA_4_TOPIC_NAMES
+from pytest_kcontroller.model.topic_config import NO_EFFECT, TOPIC_KEYS, find_invalid_in_any_release
 from pytest_kcontroller.utils.wording import abridge
 
 
@@ -18,10 +19,10 @@ def select_configs(layout: Layout, *, apply: bool) -> tuple[dict[str, dict[str, 
     for topic, configs in layout.configs.items():
         selected[topic] = valid = dict(configs)
         for name in configs:
-            if name not in TOPIC_KEYS:
+            if name not in TOPIC_KEYS and name not in KAFKA_4_TOPIC_NAMES:
                 rejected[name] = None
                 del valid[name]
-        while (invalid := find_invalid_topic_config(valid)) is not None:
+        while (invalid := find_invalid_in_any_release(valid)) is not None:
             rejected[f"{invalid.name}={valid.pop(invalid.name)}"] = None
     inert = sorted({name for configs in selected.values() for name in configs}.difference(effective))
     return selected, [

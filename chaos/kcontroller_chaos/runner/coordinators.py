@@ -7,7 +7,7 @@ from contextlib import closing, suppress
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.records import Client, ClientError
 from pytest_kcontroller.cluster.records.connections import Connection
-from pytest_kcontroller.cluster.records.groups import fetch_offsets
+from pytest_kcontroller.cluster.records.groups import fetch_offsets, is_share_group
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.process_states import PAUSED
@@ -19,13 +19,15 @@ _REQUEST_TIMEOUT_S = 1.0
 async def find_coordinator(cluster: Cluster, group: str) -> int:
     """Returns the group's coordinator. Raises EnvironmentFailure with the reason if no broker matches.
 
-    Kafka names a coordinator for any string, so only committed offsets tell a group from a misspelt name.
+    Kafka names a coordinator for any string, so only committed offsets tell a consumer group from a misspelt name.
+    A share group has none, and counts once a member has joined it.
     """
     with closing(Client(cluster, request_timeout_s=scaled(_REQUEST_TIMEOUT_S))) as client:
         coordinator = await _query_brokers(client, group)
         if cluster.process_state(coordinator.node) in (None, PAUSED):
             return coordinator.node  # as for a leader that is down, the caller rejects it or waits for its successor
-        if not await fetch_offsets(coordinator, group, client.request_timeout_s):
+        offsets = await fetch_offsets(coordinator, group, client.request_timeout_s)
+        if not offsets and not await is_share_group(coordinator, group, client.request_timeout_s):
             raise EnvironmentFailure(
                 f"the group {group!r} has no committed offsets, so check that this is the application's group.id, "
                 "and start the fault after its first commit"

@@ -37,11 +37,29 @@ async def create_topic(cluster: Cluster, name: str, assignment: Replicas, config
             messages.CreatableReplicaAssignment(partition_index=number, broker_ids=tuple(replicas))
             for number, replicas in assignment.items()
         ],
-        configs=[messages.CreatableTopicConfig(name=key, value=format_config(value)) for key, value in config.items()],
+        configs=_configs(config),
     )
     request = messages.CreateTopicsRequest(topics=[topic], timeout_ms=_timeout_ms(None))
     (result,) = (await cluster.send_to_controller(request)).topics
     check_response(result.error_code, result.error_message)
+
+
+async def config_rejection(cluster: Cluster, config: Mapping[str, object]) -> str | None:
+    """Returns why the controller would reject a new topic with this config, or None. It creates nothing."""
+    topic = messages.CreatableTopic(
+        name="kcontroller-config-check",
+        num_partitions=1,
+        replication_factor=1,
+        assignments=[],
+        configs=_configs(config),
+    )
+    request = messages.CreateTopicsRequest(topics=[topic], timeout_ms=_timeout_ms(None), validate_only=True)
+    (result,) = (await cluster.send_to_controller(request)).topics
+    return str(result.error_message) if result.error_code == ErrorCode.INVALID_CONFIG else None
+
+
+def _configs(config: Mapping[str, object]) -> list[messages.CreatableTopicConfig]:
+    return [messages.CreatableTopicConfig(name=str(key), value=format_config(value)) for key, value in config.items()]
 
 
 async def add_partitions(

@@ -6,6 +6,7 @@ import base64
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 
+from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
@@ -13,7 +14,7 @@ from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequ
 from pytest_kcontroller.model.cluster import Assignment, TopicState
 from pytest_kcontroller.model.cluster_view import Topics
 from pytest_kcontroller.model.config_input import Config, config_input
-from pytest_kcontroller.model.topic_config import find_invalid_topic_config, format_config
+from pytest_kcontroller.model.topic_config import format_config
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 from pytest_kcontroller.utils.text import safe_repr
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, decode_config, encode_config
@@ -62,7 +63,11 @@ def check_topic(
     if config is not None and not isinstance(config, Mapping):
         what = f"invalid config={safe_repr(config)} for the topic {name!r}"
         raise UsageError(what, hint='use a dict, as in {"min.insync.replicas": 2}')
-    if (invalid := find_invalid_topic_config(config or {})) is not None:
+
+
+async def check_topic_config(cluster: Cluster, name: str, config: Mapping[str, object] | None) -> None:
+    """Raises UsageError unless the cluster's nodes take this config."""
+    if config and (invalid := await cluster.find_invalid_topic_config(config)) is not None:
         raise UsageError(f"invalid config for the topic {name!r}: {invalid.what}", hint=invalid.hint)
 
 

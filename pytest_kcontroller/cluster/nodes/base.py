@@ -17,6 +17,7 @@ from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.kafka.broker import property_text
 from pytest_kcontroller.infra.kafka.security import Security
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.kafka_config import InvalidSetting
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
 
@@ -112,6 +113,10 @@ class NodeKind[N: SupervisedNode](ABC):
     async def restart(self, node: int) -> None:
         await self.launch(node)
         await self.wait_ready(node)
+
+    def find_missing_setting(self, name: str) -> InvalidSetting | None:
+        """See `Cluster.find_missing_setting`."""
+        return None
 
     async def not_ready_reason(self, node: int) -> str | None:
         """Checks readiness conditions other than the broker registration."""

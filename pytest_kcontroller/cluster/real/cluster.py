@@ -34,6 +34,7 @@ from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import find_serving, four_letter_word
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.kafka_config import InvalidSetting
 from pytest_kcontroller.model.toxics import Toxic, cut_toxics, slow_toxics
 from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit, require_linux
 from pytest_kcontroller.runtime.ports import Transport
@@ -266,6 +267,9 @@ class RealCluster(BaseCluster):
 
     async def _notify_held(self, held: tuple[int, ...]) -> None:
         await self._kind.notify_held(held)
+
+    def find_missing_setting(self, name: str) -> InvalidSetting | None:
+        return self._kind.find_missing_setting(name)
 
     async def not_ready_reason(self, node: int) -> str | None:
         reason = await super().not_ready_reason(node) if self.has(BROKERS) else None

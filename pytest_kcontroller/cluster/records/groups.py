@@ -9,16 +9,11 @@ from pytest_kcontroller.cluster.records.connections import Connection
 from pytest_kcontroller.cluster.records.errors import ClientError
 from pytest_kcontroller.cluster.records.fetching import DEBUGGING_ID, EARLIEST, LATEST, Source
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.wire.messages import OffsetFetchRequest
-
-
-async def committed_offsets(client: Client, group: str) -> dict[TopicPartition, int]:
-    """Returns the group's offsets in all topics. An offset in a transaction appears once that is committed."""
-    return await fetch_offsets(await client.coordinator(group), group, client.request_timeout_s)
+from pytest_kcontroller.wire.messages import ApiKey, ListGroupsRequest, OffsetFetchRequest
 
 
 async def fetch_offsets(coordinator: Connection, group: str, timeout_s: float) -> dict[TopicPartition, int]:
-    """Like `committed_offsets`, for a coordinator that is already known."""
+    """Returns the group's offsets in all topics. An offset in a transaction appears once that is committed."""
     response = await coordinator.request(OffsetFetchRequest(group_id=group, topics=None), timeout_s)
     if response.error_code:
         raise ClientError(response.error_code, f"node {coordinator.node} did not return the offsets of {group!r}")
@@ -28,6 +23,17 @@ async def fetch_offsets(coordinator: Connection, group: str, timeout_s: float) -
             if partition.committed_offset >= 0:
                 offsets[TopicPartition(topic.name, partition.partition_index)] = partition.committed_offset
     return offsets
+
+
+async def is_share_group(coordinator: Connection, group: str, timeout_s: float) -> bool:
+    """Whether a member has joined it as a share group (KIP-932), for which Kafka returns no offsets and no error."""
+    await coordinator.open(timeout_s)
+    if ApiKey.LIST_GROUPS not in coordinator.versions:
+        return False
+    response = await coordinator.request(ListGroupsRequest(states_filter=[], types_filter=[]), timeout_s)
+    if response.error_code:
+        raise ClientError(response.error_code, f"node {coordinator.node} did not list its groups")
+    return any(listed.group_id == group and listed.group_type.lower() == "share" for listed in response.groups)
 
 
 async def lag_reason(client: Client, partition: TopicPartition, committed: int | None) -> str | None:

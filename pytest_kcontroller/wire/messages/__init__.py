@@ -127,6 +127,8 @@ from pytest_kcontroller.wire.messages.leader_and_isr_response import (
     LeaderAndIsrResponse,
     LeaderAndIsrTopicError,
 )
+from pytest_kcontroller.wire.messages.list_groups_request import ListGroupsRequest
+from pytest_kcontroller.wire.messages.list_groups_response import ListedGroup, ListGroupsResponse
 from pytest_kcontroller.wire.messages.list_offsets_request import (
     ListOffsetsPartition,
     ListOffsetsRequest,
@@ -280,6 +282,8 @@ __all__ = [
     "LegacyAlterConfigsResource",
     "LegacyAlterConfigsResourceResponse",
     "LegacyAlterableConfig",
+    "ListGroupsRequest",
+    "ListGroupsResponse",
     "ListOffsetsPartition",
     "ListOffsetsPartitionResponse",
     "ListOffsetsRequest",
@@ -289,6 +293,7 @@ __all__ = [
     "ListPartitionReassignmentsRequest",
     "ListPartitionReassignmentsResponse",
     "ListPartitionReassignmentsTopics",
+    "ListedGroup",
     "MetadataRequest",
     "MetadataRequestTopic",
     "MetadataResponse",
@@ -347,6 +352,7 @@ class ApiKey(IntEnum):
     CONTROLLED_SHUTDOWN = 7
     OFFSET_FETCH = 9
     FIND_COORDINATOR = 10
+    LIST_GROUPS = 16
     API_VERSIONS = 18
     CREATE_TOPICS = 19
     DELETE_TOPICS = 20
@@ -454,6 +460,15 @@ APIS: Mapping[int, Api] = {
         response=FindCoordinatorResponse,
         min_version=0,
         max_version=3,
+        flexible_from=3,
+    ),
+    16: Api(
+        key=ApiKey.LIST_GROUPS,
+        name="LIST_GROUPS",
+        request=ListGroupsRequest,
+        response=ListGroupsResponse,
+        min_version=4,
+        max_version=5,
         flexible_from=3,
     ),
     18: Api(

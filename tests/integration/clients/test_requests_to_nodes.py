@@ -279,7 +279,8 @@ def test_serves_every_advertised_api_version(tmp_path: Path) -> None:
     async def script(world: ClientWorld) -> None:
         reply = await world.send(ApiVersionsRequest(client_software_name="t", client_software_version="1"))
         advertised = {each.api_key: range(each.min_version, each.max_version + 1) for each in reply.api_keys}
-        assert set(advertised) == set(APIS) - {ApiKey.OFFSET_FETCH}, "nodes serve every other API that has a schema"
+        only_sent = {ApiKey.OFFSET_FETCH, ApiKey.LIST_GROUPS}
+        assert set(advertised) == set(APIS) - only_sent, "nodes serve every other API that has a schema"
         draw = NamedRng(1).stream("requests")
         for key, versions in advertised.items():
             content = inline_structs(json.loads((SCHEMAS / f"{APIS[key].request.__name__}.json").read_text()))
@@ -302,7 +303,7 @@ def test_random_and_corrupt_requests_do_no_harm(tmp_path: Path, seed: int) -> No
         key: inline_structs(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text()))
         for key, api in APIS.items()
     }
-    clients = [key for key in contents if key not in (*INTER_BROKER_APIS, ApiKey.OFFSET_FETCH)]
+    clients = [key for key in contents if key not in (*INTER_BROKER_APIS, ApiKey.OFFSET_FETCH, ApiKey.LIST_GROUPS)]
 
     async def script(world: ClientWorld) -> None:
         await world.cluster.create_topic("healthy", partitions=2, replication_factor=3)

@@ -64,6 +64,8 @@ def test_setting_of_another_release() -> None:
     log = "[0] INFO KafkaConfig values: \n\tnum.io.threads = 8\n (kafka.server.KafkaConfig)\n"
     assert find_ignored({"num.io.threads": 2, **PLUGIN}, log, "1.0.2").name in PLUGIN  # type: ignore[union-attr]
     assert find_ignored({"num.io.threads": 2}, log, "1.0.2") is None
+    assert find_ignored({"leader.imbalance.per.broker.percentage": 5}, log, "4.4.0") is not None
+    assert find_ignored({"leader.replication.throttled.rate": 5}, log, "4.4.0") is None
 
 
 @pytest.mark.parametrize(
@@ -126,7 +128,7 @@ def test_release_option_needs_its_backend(command: str, capsys: pytest.CaptureFi
 
 def test_internal_topics_fit_the_cluster() -> None:
     values = ["".join(internal_topic_settings(brokers, {}).values()) for brokers in (1, 2, 3, 5)]
-    assert values == ["111", "221", "332", "332"]
+    assert values == ["11111", "22121", "33232", "33232"]
     single = internal_topic_settings(3, {"transaction.state.log.replication.factor": "1"})
     assert single["transaction.state.log.min.isr"] == "1"
 
