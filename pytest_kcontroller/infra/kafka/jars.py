@@ -91,7 +91,11 @@ async def release_jars(version: str, paths: KafkaJarPaths) -> Path:
     if found is None:
         raise not_installed(version, paths.jars or paths.cache, paths)
     if (damage := find_damage(found)) is not None:
-        raise EnvironmentFailure(f"Kafka {version} cannot run: {damage}", where=str(found), hint="copy that jar again")
+        raise EnvironmentFailure(
+            f"Kafka {version} cannot run: {damage}",
+            where=str(found),
+            hint="replace that jar, or remove it if it is not needed",
+        )
     return found
 
 

@@ -6,6 +6,7 @@ import asyncio
 import os
 import subprocess
 import sys
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -84,8 +85,8 @@ def test_explicit_jar_directory_disables_downloads(
     write_script(maven, "exit 1")
     for version in ("2.8.2", "0.10.2.2"):
         (tmp_path / "jars" / version).mkdir(parents=True)
-        (tmp_path / "jars" / version / f"kafka_2.13-{version}.jar").touch()
-        (tmp_path / "jars" / version / f"kafka_2.13-{version}-sources.jar").touch()
+        for name in (f"kafka_2.13-{version}.jar", f"kafka_2.13-{version}-sources.jar"):
+            zipfile.ZipFile(tmp_path / "jars" / version / name, "w").close()
     monkeypatch.setenv("KCONTROLLER_KAFKA_JARS", str(tmp_path / "jars"))
     assert get("2.8.2") == tmp_path / "jars" / "2.8.2"
     assert KafkaJarPaths.of().installed() == ["0.10.2.2", "2.8.2"]
