@@ -1,86 +1,145 @@
-"""Masks the values of secrets in logs and messages, for as long as a run that may print them is open."""
+"""Masks the values of secrets, for as long as a run that may print them is open. A mask has its secret's size in bytes.
+
+Logs and messages get asterisks. *Evidence*, such as a record or a znode's data, is compared for a verdict, so its masks
+keep different values different.
+"""
 
 from __future__ import annotations
 
 import json
-import mmap
 import os
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 MIN_LENGTH = 8
 """A shorter value, such as `test`, also occurs in text that has nothing to do with it."""
-
-_secrets: list[str] = []
-"""Longest first, because one secret can contain another."""
-_open_logs: set[Path] = set()
+MAX_ESCAPE_BYTES = 8
+"""The longest escape of one byte."""
 
 
-def add_secret(value: str) -> None:
-    """Masks each line of the value from now on, also as JSON, Python and URLs escape it."""
-    lines = [line for line in map(str.strip, value.splitlines()) if len(line) >= MIN_LENGTH]
-    spellings = {spelling for line in lines for spelling in _spellings(line)}
-    _secrets[:] = sorted({*_secrets, *spellings}, key=len, reverse=True)
+@dataclass(frozen=True, slots=True)
+class _Secret:
+    value: bytes
+    spellings: re.Pattern[bytes]
+    is_guessed: bool
+
+    def may_be_in(self, data: bytes) -> bool:
+        """Much faster than a search for the spellings."""
+        first_word = self.value.partition(b" ")[0]
+        return b"%" in data or b"\\" in data or first_word in data
 
 
-def _spellings(line: str) -> list[str]:
-    literals = [json.dumps(line), json.dumps(line, ensure_ascii=False), repr(line)]
-    return [line, quote(os.fsencode(line), safe=""), *(literal[1:-1] for literal in literals)]
+_secrets: dict[bytes, _Secret] = {}
+_numbers: dict[bytes, int] = {}
+"""A number for each spelling that was found in evidence."""
+raw_logs: dict[Path, Path] = {}
+"""The temporary file behind each log that is a masked copy (infra/supervision/masked_logs.py)."""
+
+
+def add_secret(value: str, *, is_guessed: bool = False) -> None:
+    """Masks each line of the value from now on, however JSON, Python or a URL escapes its characters."""
+    for line in map(str.strip, value.splitlines()):
+        data = os.fsencode(line)
+        if len(line) >= MIN_LENGTH and not (is_guessed and data in _secrets):
+            spellings = re.compile(b"".join(map(_spellings, line)))
+            _secrets[data] = _Secret(data, spellings, is_guessed)
+
+
+def _spellings(character: str) -> bytes:
+    """Returns a pattern for one character. An escape has up to three backslashes, as in JSON within JSON."""
+    data = os.fsencode(character)
+    backslashes = rb"\\\\{0,2}"
+    utf16 = character.encode("utf-16-be", "surrogatepass").hex(" ", 2).encode().split()
+    forms = [
+        b"".join(rb"%%(?i:%02x)" % byte for byte in data),
+        b"".join(rb"%bx(?i:%02x)" % (backslashes, byte) for byte in data),
+        b"".join(rb"%bu(?i:%b)" % (backslashes, unit) for unit in utf16),
+    ]
+    if character in "\"'/\\\b\t":
+        letter = json.dumps(character)[-2]
+        forms.append(backslashes + re.escape(letter.encode()))
+    if character == " ":
+        forms.append(rb"\+")
+    return b"(?:%b)" % b"|".join([*forms, re.escape(data)])
+
+
+def has_secrets() -> bool:
+    return bool(_secrets)
+
+
+def forget_secrets() -> None:
+    _secrets.clear()
+    _numbers.clear()
 
 
 def mask(text: str) -> str:
-    for secret in tuple(_secrets):
-        text = text.replace(secret, "*" * len(secret))
-    return text
+    return _in_text(text, mask_bytes)
+
+
+def mask_bytes(data: bytes) -> bytes:
+    return _replace(data, lambda found: b"*" * len(found[0]), with_guessed=True)
 
 
 def mask_json(value: Any) -> Any:
     """Masks the strings in a JSON value, but not its keys."""
+    return _in_json(value, mask_bytes)
+
+
+def mask_znode_data(data: bytes) -> bytes:
+    return _replace(data, _numbered_mask, with_guessed=True)
+
+
+def mask_evidence(value: Any) -> Any:
+    """Like `mask_json`, but spares guessed secrets: a wrong guess could be the field that identifies a message."""
+    return _in_json(value, lambda data: _replace(data, _numbered_mask, with_guessed=False))
+
+
+def _numbered_mask(found: re.Match[bytes]) -> bytes:
+    spelling = found[0]
+    number = _numbers.setdefault(spelling, len(_numbers))
+    if spelling.isdigit():  # it may be a number in JSON
+        return (b"%04d" % number).rjust(len(spelling), b"9")
+    return (b"%d" % number).rjust(len(spelling), b"*")
+
+
+def _replace(data: bytes, replacement: Callable[[re.Match[bytes]], bytes], *, with_guessed: bool) -> bytes:
+    """Takes the longest secret first, because one can contain another."""
+    for secret in sorted(_secrets.values(), key=lambda secret: len(secret.value), reverse=True):
+        if (with_guessed or not secret.is_guessed) and secret.may_be_in(data):
+            data = secret.spellings.sub(replacement, data)
+    return data
+
+
+def _in_text(text: str, masked: Callable[[bytes], bytes]) -> str:
+    if not _secrets or len(text) < MIN_LENGTH:
+        return text
+    return masked(text.encode(errors="surrogatepass")).decode(errors="surrogatepass")
+
+
+def _in_json(value: Any, masked: Callable[[bytes], bytes]) -> Any:
     match value:
         case str():
-            return mask(value)
-        case list() if _secrets:
-            return [mask_json(item) for item in value]
+            return _in_text(value, masked)
+        case list() | tuple() if _secrets:
+            return [_in_json(item, masked) for item in value]
         case dict() if _secrets:
-            return {key: mask_json(item) for key, item in value.items()}
+            return {key: _in_json(item, masked) for key, item in value.items()}
     return value
+
+
+def raw_log(log: Path) -> Path:
+    """Returns the file that a program's output for `log` goes to. Messages name `log`, which outlasts the run."""
+    return raw_logs.get(log, log)
 
 
 def masked_tail(log: Path, size: int, since: int = 0) -> str:
     """Returns the last `size` bytes of a log, from the offset `since` on. The cut leaves no part of a secret."""
-    margin = max((len(os.fsencode(secret)) for secret in _secrets), default=0)
-    with log.open("rb") as file:
+    margin = MAX_ESCAPE_BYTES * max(map(len, _secrets), default=0)
+    with raw_log(log).open("rb") as file:
         start = file.seek(0, os.SEEK_END) - size
         begin = file.seek(max(since, start - margin))
-        content = file.read()
-    for secret in map(os.fsencode, tuple(_secrets)):
-        content = content.replace(secret, b"*" * len(secret))
+        content = mask_bytes(file.read())
     return content[max(0, start - begin) :].decode(errors="replace")
-
-
-def open_logs(directory: Path) -> None:
-    _open_logs.add(directory)
-
-
-def close_logs(directory: Path) -> None:
-    """Overwrites the secrets in logs that nothing writes or follows any longer.
-
-    The last run forgets the secrets, so that they do not change what a later test sees.
-    """
-    logs = directory.glob("*.log") if _secrets else ()
-    for log in logs:
-        if log.stat().st_size:
-            _overwrite(log)
-    _open_logs.discard(directory)
-    if not _open_logs:
-        _secrets.clear()
-
-
-def _overwrite(log: Path) -> None:
-    with log.open("r+b") as file, mmap.mmap(file.fileno(), 0) as content:
-        for secret in map(os.fsencode, tuple(_secrets)):
-            start = 0
-            while (start := content.find(secret, start)) >= 0:
-                content[start : start + len(secret)] = b"*" * len(secret)
-                start += len(secret)

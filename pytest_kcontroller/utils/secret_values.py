@@ -16,6 +16,9 @@ _ENDING = r"(?:[-._](?:pass|pwd)|_auth)"
 _KEY = rf"(?:{_WORD}|{_ENDING})"
 _VARIABLE = re.compile(rf"(?i){_WORD}|{_ENDING}$")
 _OPTION = re.compile(rf"(?i:(?!--no-)-[\w.-]*{_KEY})")
+_ACCOUNT = r"(?:admin|api|basic|database|db|http|keystore|login|proxy|root|sasl|smtp|truststore|user)"
+_PLUGIN_OPTION = re.compile(rf"(?i)[\w.-]*(?:{_WORD}|[-._]pwd|{_ACCOUNT}{_ENDING})")
+"""Stricter than `_OPTION`, because a plugin's option is refused, and an algorithm may have a `second_pass`."""
 
 _SETTING = re.compile(r"(?i)true|false|yes|no|on|off|\d{1,3}|\{[a-z_]+(:\w+)?\}(/\S*)?|")
 """The values that are no secret, whatever their name."""
@@ -61,7 +64,7 @@ def is_secret_option(name: str, value: object) -> bool:
         return any(is_secret_option(name, item) for item in value)
     if not isinstance(value, str) or _SETTING.fullmatch(value):
         return False
-    return bool(_OPTION.fullmatch(f"-{name}") or _URL_WITH_PASSWORD.search(value))
+    return bool(_PLUGIN_OPTION.fullmatch(name) or _URL_WITH_PASSWORD.search(value))
 
 
 def hide_secrets(command: str, replacement: Callable[[str], str] = lambda _: HIDDEN) -> str:

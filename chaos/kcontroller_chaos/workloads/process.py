@@ -27,10 +27,13 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.masking import has_secrets, mask_evidence
 
 LONGEST_INTERVAL = 1.5
 """The longest time between two ticks, as a multiple of the mean."""
 _RESERVED = ("id", "workload", "process", "type", "f", "t_us")
+_NAMES = (*_RESERVED, "topic")
+"""The fields that must match the campaign, so that they are never masked."""
 
 
 class OperationRecorder:
@@ -73,7 +76,7 @@ class OperationRecorder:
         return Invocation(self, self._count - 1)
 
     def complete(self, operation: int, outcome: str, fields: dict[str, Any], *, t_us: int | None = None) -> Operation:
-        """Records the completion, and returns it as it is stored."""
+        """Records the completion, and returns it as it is stored, but unmasked."""
         if operation not in self._open:
             raise ValueError(f"operation {operation} is already complete")
         step = self._write(self._open[operation] | {"type": outcome}, fields, t_us)
@@ -95,8 +98,14 @@ class OperationRecorder:
         if reserved := [name for name in _RESERVED if name in fields]:
             raise ValueError(f"an operation cannot have its own field `{reserved[0]}`")
         step = head | {"t_us": self._clock.now_us() if t_us is None else t_us} | fields
-        self._log.append(step)
+        self._log.append(_masked(step))
         return step
+
+
+def _masked(step: dict[str, Any]) -> dict[str, Any]:
+    if not has_secrets():
+        return step
+    return {name: value if name in _NAMES else mask_evidence(value) for name, value in step.items()}
 
 
 @dataclass(frozen=True, slots=True)

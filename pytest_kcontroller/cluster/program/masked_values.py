@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from urllib.parse import unquote
 
 from pytest_kcontroller.masking import add_secret
-from pytest_kcontroller.utils.secret_references import REFERENCE
+from pytest_kcontroller.utils.secret_references import GUESSED, REFERENCE
 from pytest_kcontroller.utils.secret_values import hide_secrets, hide_secrets_in_words, is_secret
 
 
@@ -20,12 +20,17 @@ def mask_secrets_of(commands: Iterable[Sequence[str]], env: Mapping[str, str], e
     for name, value in env.items():
         hide_secrets(expand(value), _add)
         if is_secret(name, value):
-            add_secret(expand(value))
-    for variable in REFERENCE.findall("\n".join(written)):
-        add_secret(os.environ[variable])
+            add_secret(expand(value), is_guessed=True)
+    mask_references("\n".join(written))
+
+
+def mask_references(text: str) -> None:
+    """Masks the value of each `<secret from $NAME>`. A stored copy has such references for guessed secrets too."""
+    for variable in REFERENCE.findall(text):
+        add_secret(os.environ.get(variable, ""), is_guessed=variable.startswith(GUESSED))
 
 
 def _add(secret: str) -> str:
-    add_secret(secret)
-    add_secret(unquote(secret))  # the password of a URL, as the program parses it
+    add_secret(secret, is_guessed=True)
+    add_secret(unquote(secret), is_guessed=True)  # the password of a URL, as the program parses it
     return secret

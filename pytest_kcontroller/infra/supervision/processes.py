@@ -22,6 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.forked import discard_server, fork, prestart
 from pytest_kcontroller.infra.supervision.supervisor import STAY
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.masking import raw_log
 from pytest_kcontroller.model.process_states import PAUSED, RUNNING
 from pytest_kcontroller.runtime.platforms import MACOS
 from pytest_kcontroller.runtime.timeouts import within
@@ -363,8 +364,8 @@ async def start_guard(
     """
     with (
         _pipes(name) as (read, write, status_read, status_write),
-        log.open("ab") as errors,
-        (output or log).open("ab") as out,
+        raw_log(log).open("ab") as errors,
+        raw_log(output or log).open("ab") as out,
     ):
         process = subprocess.Popen(  # noqa: ASYNC220 - asyncio makes the same call in its loop
             command(read, status_write),

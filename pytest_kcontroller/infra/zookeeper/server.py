@@ -23,7 +23,9 @@ from pytest_kcontroller.infra.zookeeper.four_letter_words import (
     read_connections,
     read_status,
 )
+from pytest_kcontroller.infra.zookeeper.masked_log import mask_transactions
 from pytest_kcontroller.infra.zookeeper.wipes import ARCHIVE_PREFIX, TIME_FILE, wipe_files
+from pytest_kcontroller.masking import has_secrets
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.timeouts import within
@@ -217,7 +219,7 @@ class ZooKeeper(ABC):
 
 
 def _copy_log(directory: Path, to: Path, since: LogPosition | None) -> None:
-    """Copies the log files. A server that truncates its log deletes files, so their earlier copies are deleted too."""
+    """Copies the log files, masked. A server that truncates its log deletes files, so their earlier copies are deleted too."""
     to.mkdir(parents=True, exist_ok=True)
     if not directory.exists():  # after `take_log`, the copies are all that is left
         return
@@ -226,7 +228,8 @@ def _copy_log(directory: Path, to: Path, since: LogPosition | None) -> None:
             skipped = since.offset if since and file.name == since.file else LOG_HEADER
             with suppress(FileNotFoundError):
                 data = _without_padding(file)
-                (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
+                transactions = mask_transactions(data[skipped:]) if has_secrets() else data[skipped:]
+                (to / file.name).write_bytes(data[:LOG_HEADER] + transactions)
     for copy in list(to.glob("log.*")):
         if not (directory / copy.name).exists():
             copy.unlink()

@@ -1,7 +1,11 @@
 """A secret reaches the program, but no stored file, report or console. A replay never guesses one."""
 
 import json
-import shutil
+import signal
+import subprocess
+import sys
+import time
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -11,6 +15,7 @@ from kcontroller_reports.inputs.pack import pack
 from pytest_kcontroller import masking
 from pytest_kcontroller.cluster.program.masked_values import mask_secrets_of
 from pytest_kcontroller.errors import StartError, UsageError
+from pytest_kcontroller.infra.supervision.masked_logs import close_logs
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
@@ -24,7 +29,9 @@ from kazoo.client import KazooClient
 
 given = [sys.argv[2], os.environ["LOGIN"], os.environ["DB_PASSWORD"]]
 json.dump(given, open("../given.json", "w"))
-KazooClient(sys.argv[1]).start()
+zk = KazooClient(sys.argv[1])
+zk.start()
+zk.create("/member-", json.dumps(given).encode(), ephemeral=True, sequence=True)
 print(*given, file=sys.stderr)
 print(*given)
 print(json.dumps({"given": given}))
@@ -45,6 +52,7 @@ import json, sys, time
 
 print(json.dumps({"type": "invoke", "f": "ping"}))
 print(json.dumps({"type": "fail", "f": "ping", "error": f"denied: {sys.argv[1]}"}))
+print(json.dumps({"type": "ok", "f": "login", "value": sys.argv[1]}))
 print("ready as", sys.argv[1], file=sys.stderr)
 time.sleep(600)
 """
@@ -117,6 +125,38 @@ def test_a_reference_in_each_place_reaches_the_program_and_no_file(project, tmp_
     assert [file for file in out.rglob("*") if file.is_file() and MARK.encode() in file.read_bytes()] == []
 
 
+def files_with(text, folder):
+    return {file.name for file in folder.rglob("*") if file.is_file() and text.encode() in file.read_bytes()}
+
+
+@pytest.mark.parametrize(
+    ("command", "number"),
+    [(("pytest_kcontroller.cli", "campaign", "run"), signal.SIGKILL), (("pytest",), signal.SIGTERM)],
+    ids=["kill", "cancel-pytest"],
+)
+def test_a_killed_run_keeps_its_logs_and_never_has_a_secret(project, command, number):
+    Path("app.toml").write_text(EVERY_PLACE.replace("duration_s = 1", "duration_s = 600"))
+    runs = project / "runs"
+    deadline = time.monotonic() + scaled(100)
+    expected = {"node-0.log", "node-0.out.log", "ready-0.log", "command-0-0.log", "operations.jsonl", "log.1"}
+
+    with subprocess.Popen([sys.executable, "-m", *command, "app.toml"]) as harness:
+        try:
+            while harness.poll() is None and time.monotonic() < deadline:
+                with suppress(FileNotFoundError):  # the run replaces some files
+                    assert files_with(MARK, runs) == set()
+                    if expected <= files_with("*****", runs):
+                        break
+                time.sleep(0.05)
+        finally:
+            harness.send_signal(number)
+
+    assert files_with(MARK, runs) == set()
+    assert expected <= files_with("*****", runs)
+    pack([runs], Path("packed"))
+    assert expected <= files_with("*****", Path("packed"))
+
+
 def test_a_test_masks_the_secrets_of_its_own_system_only(project, kc_system):
     command = "{python} -c 'import os, sys; sys.exit(sys.argv[2] + os.environ[\"TOKEN\"])' {zk} <secret from $S>"
 
@@ -143,7 +183,7 @@ def test_a_guessed_secret_that_is_a_lock_changes_no_claim(project, kc_system):
 def test_the_password_of_a_url_is_masked_as_the_program_parses_it(tmp_path):
     mask_secrets_of([], {"DB": "postgres://app:long%40password@db/app"}, str)
     masked = masking.mask("long@password")
-    masking.close_logs(tmp_path)
+    close_logs(tmp_path)
 
     assert masked == "*" * 13
 
@@ -157,7 +197,18 @@ def stored(project, monkeypatch):
     return run
 
 
-def test_a_stored_run_takes_its_secrets_from_the_file_and_keeps_unmasked_logs_from_an_upload(stored, monkeypatch):
+def store_as_release_2_0(run):
+    metadata = json.loads((run / "run.json").read_text())
+    (run / "run.json").write_text(json.dumps(metadata | {"schema": 20}))
+    copy = run / "campaign.toml"
+    copy.write_text(copy.read_text().replace("KC_SECRET_", ""))
+
+
+@pytest.mark.parametrize("is_early", [False, True], ids=["current", "2.0.0"])
+def test_a_stored_run_takes_its_secrets_from_the_file_and_not_from_the_shell(stored, monkeypatch, is_early):
+    if is_early:
+        store_as_release_2_0(stored)
+
     def database():
         return StoredRun.load(stored).spec.load_campaign().own_invariants[0].env["DATABASE_URL"]
 
@@ -168,9 +219,3 @@ def test_a_stored_run_takes_its_secrets_from_the_file_and_keeps_unmasked_logs_fr
         database()
     monkeypatch.setenv("KC_SECRET_DATABASE_URL", "chosen")
     assert database() == "<secret from $KC_SECRET_DATABASE_URL>"
-
-    killed = shutil.copytree(stored, "killed/app/run", ignore=shutil.ignore_patterns("verdicts.json"))
-    assert list(Path(killed, "logs").iterdir())
-    (remark,) = [remark for remark in pack([Path("killed")], Path("packed")).remarks if "left out the logs" in remark]
-    assert "killed" in remark
-    assert {path.name for path in Path("packed/app/run").iterdir()} & {"history", "logs"} == {"history"}

@@ -16,12 +16,14 @@ from typing import BinaryIO
 
 from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, StepParser
 from pytest_kcontroller.cluster.nodes.program.json_lines import Line, LineReader
-from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, POLL_S, last_lines, shorten
+from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, POLL_S, last_lines, shorten, size_of
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.supervision.signalling import combined_state, freeze, send, state_of_threads
 from pytest_kcontroller.infra.supervision.tree import descendants
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.supervision.masked_logs import capture
+from pytest_kcontroller.masking import raw_log
 from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.ports import Clock
@@ -201,13 +203,14 @@ class Client:
 
 
 def _is_oversized(launch: Launch) -> bool:
-    return launch.stdout.stat().st_size + launch.log.stat().st_size > MAX_OUTPUT_BYTES
+    return size_of(launch.stdout) + size_of(launch.log) > MAX_OUTPUT_BYTES
 
 
 @asynccontextmanager
 async def running(launch: Launch, clock: Clock, parser: StepParser) -> AsyncIterator[Client]:
     """Starts the client. When the block ends, kills whatever is left of it."""
     launch.work.mkdir(exist_ok=True)
+    capture(launch.log, launch.stdout)
     process = await Supervised.start(
         launch.name,
         launch.command,
@@ -219,7 +222,7 @@ async def running(launch: Launch, clock: Clock, parser: StepParser) -> AsyncIter
         stay=_ADOPTS_ORPHANS,
     )
     try:
-        with launch.stdout.open("rb", buffering=0) as file:
+        with raw_log(launch.stdout).open("rb", buffering=0) as file:
             yield Client(launch, process, file, clock, parser)
     finally:
         await shielded(process.kill())
