@@ -35,8 +35,9 @@ class _Secret:
 _secrets: dict[bytes, _Secret] = {}
 _numbers: dict[bytes, int] = {}
 """A number for each spelling that was found in evidence."""
+_public_texts: set[bytes] = set()
 raw_logs: dict[Path, Path] = {}
-"""The temporary file behind each log that is a masked copy (infra/supervision/masked_logs.py)."""
+"""The temporary file behind each log that is a masked copy, by its resolved path (infra/supervision/masked_logs.py)."""
 
 
 def add_secret(value: str, *, is_guessed: bool = False) -> None:
@@ -66,6 +67,11 @@ def _spellings(character: str) -> bytes:
     return b"(?:%b)" % b"|".join([*forms, re.escape(data)])
 
 
+def add_public_text(text: str) -> None:
+    """Leaves a secret in the evidence if this stored text has it anyway, because a check may look for that text."""
+    _public_texts.add(os.fsencode(text))
+
+
 def has_secrets() -> bool:
     return bool(_secrets)
 
@@ -73,6 +79,7 @@ def has_secrets() -> bool:
 def forget_secrets() -> None:
     _secrets.clear()
     _numbers.clear()
+    _public_texts.clear()
 
 
 def mask(text: str) -> str:
@@ -80,7 +87,9 @@ def mask(text: str) -> str:
 
 
 def mask_bytes(data: bytes) -> bytes:
-    return _replace(data, lambda found: b"*" * len(found[0]), with_guessed=True)
+    for secret in _candidates(data):
+        data = secret.spellings.sub(lambda found: b"*" * len(found[0]), data)
+    return data
 
 
 def mask_json(value: Any) -> Any:
@@ -89,12 +98,31 @@ def mask_json(value: Any) -> Any:
 
 
 def mask_znode_data(data: bytes) -> bytes:
-    return _replace(data, _numbered_mask, with_guessed=True)
+    """Spares a JSON key that is a guessed secret: a wrong guess could be the field that an invariant reads."""
+    for secret in filter(_is_private, _candidates(data)):
+        data = secret.spellings.sub(_unless_key if secret.is_guessed else _numbered_mask, data)
+    return data
 
 
 def mask_evidence(value: Any) -> Any:
-    """Like `mask_json`, but spares guessed secrets: a wrong guess could be the field that identifies a message."""
-    return _in_json(value, lambda data: _replace(data, _numbered_mask, with_guessed=False))
+    """Like `mask_json`, but spares guessed secrets: a wrong guess could be the part that identifies a message."""
+    return _in_json(value, _mask_declared)
+
+
+def _mask_declared(data: bytes) -> bytes:
+    for secret in filter(_is_private, _candidates(data)):
+        if not secret.is_guessed:
+            data = secret.spellings.sub(_numbered_mask, data)
+    return data
+
+
+def _is_private(secret: _Secret) -> bool:
+    return not any(secret.value in text for text in tuple(_public_texts))
+
+
+def _unless_key(found: re.Match[bytes]) -> bytes:
+    is_key = found.string.startswith(b'":', found.end())
+    return found[0] if is_key else _numbered_mask(found)
 
 
 def _numbered_mask(found: re.Match[bytes]) -> bytes:
@@ -105,12 +133,10 @@ def _numbered_mask(found: re.Match[bytes]) -> bytes:
     return (b"%d" % number).rjust(len(spelling), b"*")
 
 
-def _replace(data: bytes, replacement: Callable[[re.Match[bytes]], bytes], *, with_guessed: bool) -> bytes:
-    """Takes the longest secret first, because one can contain another."""
-    for secret in sorted(_secrets.values(), key=lambda secret: len(secret.value), reverse=True):
-        if (with_guessed or not secret.is_guessed) and secret.may_be_in(data):
-            data = secret.spellings.sub(replacement, data)
-    return data
+def _candidates(data: bytes) -> list[_Secret]:
+    """Returns the secrets that may be in the data. The longest is first, because one can contain another."""
+    secrets = sorted(_secrets.values(), key=lambda secret: len(secret.value), reverse=True)
+    return [secret for secret in secrets if secret.may_be_in(data)]
 
 
 def _in_text(text: str, masked: Callable[[bytes], bytes]) -> str:
@@ -132,7 +158,7 @@ def _in_json(value: Any, masked: Callable[[bytes], bytes]) -> Any:
 
 def raw_log(log: Path) -> Path:
     """Returns the file that a program's output for `log` goes to. Messages name `log`, which outlasts the run."""
-    return raw_logs.get(log, log)
+    return raw_logs.get(log.resolve(), log) if raw_logs else log
 
 
 def masked_tail(log: Path, size: int, since: int = 0) -> str:

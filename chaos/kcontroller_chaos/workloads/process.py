@@ -24,10 +24,10 @@ from kcontroller_chaos.history.operations import (
     OperationLog,
 )
 from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.masking import has_secrets, mask_evidence
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
-from pytest_kcontroller.masking import has_secrets, mask_evidence
 
 LONGEST_INTERVAL = 1.5
 """The longest time between two ticks, as a multiple of the mean."""

@@ -24,12 +24,12 @@ _copiers: dict[Path, _Copier | None] = {}
 
 
 def open_logs(directory: Path) -> None:
-    _copiers.setdefault(directory, None)
+    _copiers.setdefault(directory.resolve(), None)
 
 
 def capture(*logs: Path) -> None:
     """Creates the logs of a program that is about to start. Call it after adding the program's secrets."""
-    for log in logs:
+    for log in map(Path.resolve, logs):
         if has_secrets() and log.parent in _copiers and not log.exists():
             copier = _copiers[log.parent] = _copiers[log.parent] or _Copier()
             copier.add(log)
@@ -45,13 +45,14 @@ def capture_anew(log: Path) -> None:
 
 def release(log: Path) -> None:
     """Completes a log whose program has exited, and stops copying to it."""
+    log = log.resolve()
     if copier := _copiers.get(log.parent):
         copier.remove(log)
 
 
 def update_logs(directory: Path) -> None:
     """Copies the lines that are finished by now."""
-    if copier := _copiers.get(directory):
+    if copier := _copiers.get(directory.resolve()):
         copier.update()
 
 
@@ -60,6 +61,7 @@ def close_logs(directory: Path) -> None:
 
     The last run forgets the secrets, so that they do not change what a later test sees.
     """
+    directory = directory.resolve()
     try:
         if copier := _copiers.get(directory):
             copier.stop()

@@ -219,7 +219,7 @@ class ZooKeeper(ABC):
 
 
 def _copy_log(directory: Path, to: Path, since: LogPosition | None) -> None:
-    """Copies the log files, masked. A server that truncates its log deletes files, so their earlier copies are deleted too."""
+    """Copies the log files, masked. A server that truncates its log deletes files, so their copies are deleted too."""
     to.mkdir(parents=True, exist_ok=True)
     if not directory.exists():  # after `take_log`, the copies are all that is left
         return

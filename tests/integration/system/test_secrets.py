@@ -4,7 +4,6 @@ import json
 import signal
 import subprocess
 import sys
-import time
 from contextlib import suppress
 from pathlib import Path
 
@@ -126,28 +125,30 @@ def test_a_reference_in_each_place_reaches_the_program_and_no_file(project, tmp_
 
 
 def files_with(text, folder):
-    return {file.name for file in folder.rglob("*") if file.is_file() and text.encode() in file.read_bytes()}
+    names = set()
+    for file in folder.rglob("*"):
+        with suppress(FileNotFoundError, IsADirectoryError):  # a live run replaces some files
+            if text.encode() in file.read_bytes():
+                names.add(file.name)
+    return names
 
 
 @pytest.mark.parametrize(
     ("command", "number"),
-    [(("pytest_kcontroller.cli", "campaign", "run"), signal.SIGKILL), (("pytest",), signal.SIGTERM)],
+    [(("kcontroller", "campaign", "run"), signal.SIGKILL), (("pytest",), signal.SIGTERM)],
     ids=["kill", "cancel-pytest"],
 )
 def test_a_killed_run_keeps_its_logs_and_never_has_a_secret(project, command, number):
-    Path("app.toml").write_text(EVERY_PLACE.replace("duration_s = 1", "duration_s = 600"))
+    Path("app.toml").write_text(EVERY_PLACE.replace("duration_s = 1", "duration_s = 60"))
     runs = project / "runs"
-    deadline = time.monotonic() + scaled(100)
     expected = {"node-0.log", "node-0.out.log", "ready-0.log", "command-0-0.log", "operations.jsonl", "log.1"}
 
-    with subprocess.Popen([sys.executable, "-m", *command, "app.toml"]) as harness:
+    with subprocess.Popen([Path(sys.executable).with_name(command[0]), *command[1:], "app.toml"]) as harness:
         try:
-            while harness.poll() is None and time.monotonic() < deadline:
-                with suppress(FileNotFoundError):  # the run replaces some files
-                    assert files_with(MARK, runs) == set()
-                    if expected <= files_with("*****", runs):
-                        break
-                time.sleep(0.05)
+            while not expected <= files_with("*****", runs):
+                assert files_with(MARK, runs) == set()
+                with pytest.raises(subprocess.TimeoutExpired):
+                    harness.wait(0.1)
         finally:
             harness.send_signal(number)
 

@@ -10,7 +10,15 @@ import pytest
 from kcontroller_chaos.history.txnlog import TxnLogReader
 from pytest_kcontroller.infra.supervision.masked_logs import capture, capture_anew, close_logs, open_logs, update_logs
 from pytest_kcontroller.infra.zookeeper.masked_log import mask_transactions
-from pytest_kcontroller.masking import add_secret, mask, mask_evidence, masked_tail, raw_log
+from pytest_kcontroller.masking import (
+    add_public_text,
+    add_secret,
+    mask,
+    mask_evidence,
+    mask_znode_data,
+    masked_tail,
+    raw_log,
+)
 
 SECRET = "made up/&\"'\\é😀-4711"
 
@@ -52,6 +60,16 @@ def test_evidence_stays_distinct_and_valid_and_keeps_guessed_secrets():
     assert "made" not in first + second
     assert first == again != second
     assert json.loads(record)["token_id"] != 47114711
+
+
+def test_evidence_keeps_what_a_check_looks_for():
+    add_secret("password")
+    add_public_text('messages = ["password-reset"]')
+    add_secret("fencing_token", is_guessed=True)
+
+    assert mask_evidence("password-reset") == "password-reset"
+    assert mask_znode_data(b'{"fencing_token": "fencing_token"}') == b'{"fencing_token": "************0"}'
+    assert mask("password") == "********"
 
 
 def test_a_log_gets_only_finished_lines_until_the_run_closes(logs):

@@ -18,11 +18,11 @@ from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, St
 from pytest_kcontroller.cluster.nodes.program.json_lines import Line, LineReader
 from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, POLL_S, last_lines, shorten, size_of
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.supervision.masked_logs import capture
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.supervision.signalling import combined_state, freeze, send, state_of_threads
 from pytest_kcontroller.infra.supervision.tree import descendants
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.supervision.masked_logs import capture
 from pytest_kcontroller.masking import raw_log
 from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.runtime.nursery import Nursery, shielded
