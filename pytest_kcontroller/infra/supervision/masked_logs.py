@@ -65,8 +65,9 @@ def close_logs(directory: Path) -> None:
     try:
         if copier := _copiers.get(directory):
             copier.stop()
-        for log in directory.glob("*.log") if has_secrets() else ():
-            _copy(log, 0, is_complete=True)
+        if has_secrets():
+            for log in directory.glob("*.log"):
+                _copy(log, 0, is_complete=True)
     finally:
         if copier := _copiers.pop(directory, None):
             copier.discard()
