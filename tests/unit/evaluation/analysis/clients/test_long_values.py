@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import json
-from random import Random
 
 import pytest
 
@@ -47,7 +46,7 @@ def invoice(order):
     return json.dumps({"padding": PADDING, "order": order})
 
 
-@pytest.mark.parametrize("data", [b"x" * 500_000, Random(1).randbytes(500_000), "\N{ROCKET}".encode() * 500], ids=len)
+@pytest.mark.parametrize("data", [b"x" * 500_000, bytes(range(256)) * 2000, "\N{ROCKET}".encode() * 500], ids=len)
 def test_the_short_form_is_small_and_depends_on_the_last_byte(data):
     short = shorten(data)
     assert len(short) < MAX_BYTES
