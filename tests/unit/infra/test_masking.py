@@ -7,6 +7,7 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.records.values import shorten
 from kcontroller_chaos.history.txnlog import TxnLogReader
 from pytest_kcontroller.infra.supervision.masked_logs import capture, capture_anew, close_logs, open_logs, update_logs
 from pytest_kcontroller.infra.zookeeper.masked_log import mask_transactions
@@ -128,3 +129,7 @@ def test_a_masked_transaction_log_differs_only_in_the_data_of_a_users_znodes(tmp
     assert len(masked) == len(log)
     assert [(op.path, op.data, op.version) for op in own] == 3 * [("/app/controller", b"user:*********0", 3)]
     assert state.data == b'{"controller_epoch":1}'
+
+
+def test_the_beginning_of_a_long_value_has_no_part_of_a_secret():
+    assert b"made" not in shorten(f"{'x' * 90}{SECRET}{'x' * 2000}".encode())

@@ -11,6 +11,8 @@ import re
 from collections.abc import Iterable, Mapping, Set
 from typing import Any, Self
 
+from pytest_kcontroller.masking import mask_evidence
+
 BASE64 = "value_base64"
 """The field in which a client prints any bytes."""
 EXACT_SCHEMA = 21
@@ -42,7 +44,8 @@ def shorten(data: bytes) -> bytes:
     text = as_text(data)
     contents = _CONTENTS[_rank_characters(text)]
     digest = hashlib.sha256(data).hexdigest()
-    return as_data(f"{text[:BEGINNING_CHARS]}... ({len(data)} bytes of {contents}, SHA-256 {digest})")
+    beginning = mask_evidence(text)[:BEGINNING_CHARS]  # the cut would hide a secret from later masking
+    return as_data(f"{beginning}... ({len(data)} bytes of {contents}, SHA-256 {digest})")
 
 
 def as_short_text(data: bytes) -> str:
