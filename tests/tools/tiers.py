@@ -38,6 +38,11 @@ def exhaustive_except(values, *in_ci):
     return [value if value in in_ci else exhaustive(value) for value in values]
 
 
+def exhaustive_except_every(step, values):
+    """The cases of a test with one parameter. Every CI run has the first, and then one in `step`."""
+    return [exhaustive(value) if index % step else value for index, value in enumerate(values)]
+
+
 def needs_a_tool(item: pytest.Item) -> bool:
     parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
     on_slow_backend = any(isinstance(value, Backend) and value.requirement for value in parameters)
