@@ -33,6 +33,7 @@ def config_of(kcluster: KCluster, entity: str) -> dict[str, str]:
     return found
 
 
+@pytest.mark.exhaustive
 def test_tools_of_3_9_1_send_requests(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:
     kafka, servers = kafka_release("3.9.1"), ("--bootstrap-server", kcluster_module.bootstrap_servers)
     kcluster_module.wait_until_converged()

@@ -43,6 +43,7 @@ def on_kafka(tmp_path: Path, kafka_release: Any) -> Iterator[KCluster]:
         yield kcluster
 
 
+@pytest.mark.exhaustive
 def test_reads_codecs_and_transactions(on_kafka: KCluster) -> None:
     kcluster = on_kafka
     limit_s = scaled(60)

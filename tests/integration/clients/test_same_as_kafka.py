@@ -241,6 +241,7 @@ def test_built_in_node(tmp_path: Path, scenario: Callable[[Broker], Awaitable[No
     run_script(tmp_path, script, config=CONFIG)
 
 
+@pytest.mark.exhaustive
 def test_kafka(zookeeper: Any, kafka_release: Any) -> None:
     host, port = kafka_release("3.9.1").start_broker(zookeeper, config=CONFIG).bootstrap_server.rsplit(":", 1)
 

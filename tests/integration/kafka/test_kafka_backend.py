@@ -137,6 +137,7 @@ at_s = 0.2
 """
 
 
+@pytest.mark.exhaustive
 def test_replay_uses_the_release_of_the_original_run(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     """2.8.2 is neither the default release nor the one that the other test uses."""
     kafka_release("2.8.2")

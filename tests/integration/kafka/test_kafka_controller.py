@@ -5,6 +5,7 @@ import pytest
 pytestmark = pytest.mark.kcontroller(backends=["process"])
 
 
+@pytest.mark.exhaustive
 def test_kafka_controller_replaces_a_stopped_leader(kafka_release, zookeeper, kc_stub_brokers):
     release = kafka_release("3.9.1")
     broker = release.start_broker(zookeeper, id=1, config={"auto.leader.rebalance.enable": False})

@@ -159,6 +159,7 @@ def test_up_runs_a_release(kafka_release: KafkaReleases) -> None:
             up.communicate()
 
 
+@pytest.mark.exhaustive
 def test_settings_that_the_release_rejects_or_ignores(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release("3.9.1")
     ran = run_on_kafka(INVALID, tmp_path)

@@ -78,6 +78,7 @@ def test_kafka_executes_a_plan_that_drains_a_broker(kafka_release: KafkaReleases
     assert ran.returncode == 0 and "1 passed" in ran.stdout, ran.stdout + ran.stderr
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("selector", "racks", "rolls_back"),
     [

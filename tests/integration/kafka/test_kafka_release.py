@@ -23,7 +23,7 @@ pytestmark = pytest.mark.kcontroller(backends=["process"])
 RELEASE = "3.9.1"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_errors_quote_kafkas_output(kafka_release: KafkaReleases, zookeeper: TestZooKeeper) -> None:
     release = kafka_release(RELEASE)
     with pytest.raises(EnvironmentFailure, match=r"(?s)kafka-topics of Kafka 3.9.1 exited with status 1; .*nonsense"):
@@ -46,6 +46,7 @@ def test_restarted_broker_keeps_its_address(kafka_release: KafkaReleases, zookee
     Producer({"bootstrap.servers": address, "transactional.id": "alone", "log_level": 0}).init_transactions(scaled(60))
 
 
+@pytest.mark.exhaustive
 def test_broker_start_fails_without_zookeeper(kafka_release: KafkaReleases, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(broker, "START_S", 0.5)
     with pytest.raises(EnvironmentFailure, match=r"127\.0\.0\.1:1: Kafka 3.9.1, broker 0 cannot start: .* no session"):

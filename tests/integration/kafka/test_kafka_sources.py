@@ -89,12 +89,14 @@ def test_an_image(kcontroller: KController, kafka_image: str) -> None:
         suffer_faults(cluster, "data")
 
 
+@pytest.mark.exhaustive
 def test_an_image_without_the_start_script_needs_a_command(zookeeper_image: str) -> None:
     with pytest.raises(UsageError, match=r"has no kafka-server-start\.sh"):
         check_available(parse_source(f"image:{zookeeper_image}"))
     check_available(parse_source(f"image:{zookeeper_image} /bin/broker"))
 
 
+@pytest.mark.exhaustive
 def test_a_campaign_stops_before_its_faults_if_the_nodes_have_no_data_links(tmp_path: Path) -> None:
     (result,) = run(RunSpec(campaign=DATA_FAULT, backend="kafka", kafka_release=BUILTIN_COMMAND, out=tmp_path))
     assert result.verdict == "environment" and "have no data links" in result.error and result.directory
@@ -111,6 +113,7 @@ def test_rejects_a_node_that_registers_its_own_address(tmp_path: Path) -> None:
         asyncio.run(start(f"{NODE} --set advertise=null", tmp_path))
 
 
+@pytest.mark.exhaustive
 def test_rejects_a_broker_that_another_process_starts(tmp_path: Path) -> None:
     link = tmp_path / "server.properties"
 
