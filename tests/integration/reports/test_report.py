@@ -603,7 +603,7 @@ def test_user_program_has_no_assignment(mixed_report: Report) -> None:
     assert "striped" in builtin.setup and "assignment" not in program.setup
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_path: Path) -> None:
     """An older run without `kafka_compat` belongs to the same setup as a run with an empty list."""
     facts: list[dict[str, Any]] = [
@@ -632,7 +632,7 @@ def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_p
     assert {releases, "kafka_compat KAFKA-1, KAFKA-2 in 1 run"} <= {*result.overview.header}
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_separates_setups_by_plugin_program_and_zookeeper(spark: SparkSession, tmp_path: Path) -> None:
     """The program's directory differs between machines, so it does not distinguish setups."""
     image = {"command": ["./it", "{zk}"], "image": "it:1", "directory": "/srv"}
@@ -726,7 +726,7 @@ def test_same_id_with_different_start_is_not_a_duplicate(mixed_report: Report) -
 # --- writing ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_failed_report_keeps_older_one(spark: SparkSession, golden_report: tuple[Path, Report], tmp_path: Path) -> None:
     FakeRun(tmp_path / "runs", 1).write()
     sources = find_sources(spark, [tmp_path / "runs"])
@@ -744,7 +744,7 @@ def test_failed_report_keeps_older_one(spark: SparkSession, golden_report: tuple
     assert [path.name for path in (tmp_path / "out").iterdir()] == ["report"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_replaces_older_report_in_current_directory(
     spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

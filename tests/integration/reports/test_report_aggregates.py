@@ -152,6 +152,7 @@ def outages(*longest, resolution_us=10, idle=()):
     return {"longest": entries, "resolution_us": resolution_us, "topics_without_producer": idle}
 
 
+@pytest.mark.exhaustive
 def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path):
     injected = faults(
         fault("kill", id="k"),
@@ -588,6 +589,7 @@ def test_store_keeps_the_finished_state_of_a_run_and_counts_a_copy_once(spark, t
     assert sorted(map(tuple, merged.scope.select("campaign", "seed").collect())) == [("a", 1), ("a", 2), ("a", 2)]
 
 
+@pytest.mark.exhaustive
 def test_store_keeps_a_finished_run_when_an_unfinished_copy_arrives_later(spark, tmp_path):
     store = Store.open(spark, Location.of(tmp_path / "store"))
     night = write_runs(tmp_path / "night.runs.jsonl.gz", [run("a", 1, "violated")])

@@ -10,7 +10,7 @@ from tests.docs.pages import ROOT
 from tests.tools.git import git
 from tests.tools.programs import run_kcontroller
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 GATE = """
 campaign = {{ name = "{name}", duration_s = 5 }}

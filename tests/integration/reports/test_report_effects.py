@@ -113,6 +113,7 @@ def card(tab, title):
     return entry
 
 
+@pytest.mark.exhaustive
 def test_a_fault_without_an_outage_shows_its_parameters_errors_and_latency(page):
     assert re.search(
         r"produce_error count 3; error NOT_ENOUGH_REPLICAS 1 none 3 rejected \(NOT_ENOUGH_REPLICAS\)", page
@@ -121,12 +122,14 @@ def test_a_fault_without_an_outage_shows_its_parameters_errors_and_latency(page)
     assert "A wait of up to 0.5 s without a failure is none." in page
 
 
+@pytest.mark.exhaustive
 def test_a_gate_that_never_failed_over_says_so(terminal, report, page):
     assert "until its fault was healed" in terminal
     for text in page, report.page.with_suffix(".md").read_text(), overview_text(report.overview, width=300):
         assert re.search(r"healed .*[56]\.\d s \(until its fault was healed\)", text.replace("\\", ""))
 
 
+@pytest.mark.exhaustive
 def test_evidence_has_the_whole_outage(tab):
     entry = card(tab, "max_longest_outage_s")
 
@@ -137,12 +140,14 @@ def test_evidence_has_the_whole_outage(tab):
     assert max(float(tick) for tick in ticks if tick.isdigit()) >= 60
 
 
+@pytest.mark.exhaustive
 def test_a_failure_has_its_passed_date_and_the_reason_of_another_campaign(report, page):
     for text in page, report.page.with_suffix(".md").read_text().replace("\\", ""):
         assert "its date has passed (max_records_lost: ISSUE-7, until 2026-01-01)" in text
         assert "in known, ISSUE-8, until 2099-01-01" in text
 
 
+@pytest.mark.exhaustive
 def test_a_loss_is_a_missed_limit_with_its_partitions(tab):
     text = " ".join(card(tab, "max_records_lost").inner_text().split())
 
@@ -151,6 +156,7 @@ def test_a_loss_is_a_missed_limit_with_its_partitions(tab):
     assert "figures.records_lost" not in text
 
 
+@pytest.mark.exhaustive
 def test_command_works_in_the_directory_of_the_call(project, page):
     copies = set(re.findall(r"kcontroller campaign run (\S+campaigns-to-repeat\S+)", page))
 
@@ -158,6 +164,7 @@ def test_command_works_in_the_directory_of_the_call(project, page):
     assert all((project / copy).is_file() for copy in copies)
 
 
+@pytest.mark.exhaustive
 def test_print_shows_no_more_than_the_screen(tab):
     visible = "[...document.querySelectorAll('tr')].filter(row => row.checkVisibility()).length"
     on_screen = tab.evaluate(visible)
@@ -166,12 +173,14 @@ def test_print_shows_no_more_than_the_screen(tab):
     assert tab.evaluate(visible) <= on_screen < tab.locator("tr").count() / 2
 
 
+@pytest.mark.exhaustive
 def test_table_of_client_writes_has_the_whole_run(tab):
     tables = tab.locator("h4:text('Client writes') + .table")
 
     assert max(table.locator("tbody tr").count() for table in tables.all()) > 120
 
 
+@pytest.mark.exhaustive
 def test_lane_labels_stay_while_a_phone_scrolls_the_plot(tab):
     tab.set_viewport_size({"width": 390, "height": 800})
     tab.evaluate("document.querySelectorAll('details').forEach(part => part.open = true)")
@@ -182,6 +191,7 @@ def test_lane_labels_stay_while_a_phone_scrolls_the_plot(tab):
     assert plot.locator(".lanes div").bounding_box()["x"] == before
 
 
+@pytest.mark.exhaustive
 def test_no_plot_of_elections_is_announced_without_one(page):
     assert "Only the first setups" not in page
 

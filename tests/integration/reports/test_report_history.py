@@ -181,6 +181,7 @@ def test_a_delayed_run_of_an_older_commit_is_no_fix(history: History) -> None:
     assert (found.state, found.last_held) == ("new", Absence("older", "2026-03-12", runs=1, conclusive=False))
 
 
+@pytest.mark.exhaustive
 def test_failures_and_trends_follow_the_recorded_ancestors(rows: Rows) -> None:
     commits = (("base", "", "main", 1), ("side", "base", "feature", 3), ("tip", "base", "main", 1))
     stored = [
@@ -251,6 +252,7 @@ def test_days_replace_commits_and_an_edited_campaign_is_not_a_slowdown(history: 
     assert json.loads(json.dumps(dataclasses.asdict(history), allow_nan=False))["trends_omitted"] == 0
 
 
+@pytest.mark.exhaustive
 def test_the_given_runs_select_from_the_same_history_in_any_stored_order(history: History, rows: Rows) -> None:
     stored = list(scenarios())[::-1]
     given = [one for one in stored if one["directory"] in ("broken/4/1", "flaky/8/1", "slower/4/1", "daily/2/1")]
@@ -267,6 +269,7 @@ def test_spark_reads_edits_and_excuses(history: History) -> None:
     assert still_open["uncommitted"].retests[0].edited
 
 
+@pytest.mark.exhaustive
 def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:
     runs = [run("long", f"c{day}", day, took=1) for day in range(1, MAX_REVISIONS + 1)]
     runs += [run("long", "c31", 31, seed, took=seed + 1) for seed in range(2 * MAX_SEEDS + 1)]
@@ -281,6 +284,7 @@ def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:
     assert long.points[-1].recovery_s == Level(201, 51, 101, 151)  # of all seeds, not of the tested sample
 
 
+@pytest.mark.exhaustive
 def test_a_failure_keeps_one_run_for_each_of_its_first_plugin_bugs(rows: Rows) -> None:
     def breach(seed: int) -> Run:
         call = {"traceback": f'Traceback\n  File "p.py", line {seed // 4}\nAssertionError: {seed}'}
@@ -294,6 +298,7 @@ def test_a_failure_keeps_one_run_for_each_of_its_first_plugin_bugs(rows: Rows) -
     assert [bug.seed for bug in failure.plugin_bugs] == [2 * number for number in range(SHOWN_PLUGIN_BUGS + 1)]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("seed", [2, 8, exhaustive(11)])
 def test_spark_gives_a_generated_team_the_history_that_the_unit_tests_check(rows, seed):
     team = Team(seed)

@@ -20,6 +20,7 @@ from kcontroller_reports.inputs.walk import HIDDEN_NAME
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
 from tests.tools.run_inputs import FORMAT_1, STORED, stored_run
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
@@ -73,6 +74,7 @@ def test_driver_reads_a_few_runs(runs: Path, expected: dict[str, dict[str, Any]]
     assert packed["directory"] == f"{runs}/sample{SUFFIX}#smoke/20270105T031702-seed-7"
 
 
+@pytest.mark.exhaustive
 def test_executors_find_and_read_the_same(spark: Any, runs: Path, expected: Any, monkeypatch: Any) -> None:
     given = [runs, runs / "old"]
     few = find_sources(spark, given)
@@ -85,13 +87,14 @@ def test_executors_find_and_read_the_same(spark: Any, runs: Path, expected: Any,
         assert list(rows_of(sources, skip=sources.ids.where("source not like '%/c/held %'"))) == ["held"]
 
 
-@pytest.mark.parametrize("name", ["_a", "2027-01-05T12:00"])
+@pytest.mark.parametrize("name", ["_a", exhaustive("2027-01-05T12:00")])
 def test_a_summary_that_spark_cannot_read_is_an_error(spark: Any, tmp_path: Path, name: str) -> None:
     (tmp_path / f"{name}{SUFFIX}").write_bytes(gzip.compress(FORMAT_1.encode()))
     with pytest.raises(UsageError, match=f"{name}{SUFFIX}: Spark cannot read"):
         find_sources(spark, [tmp_path])
 
 
+@pytest.mark.exhaustive
 def test_at_a_url_only_a_dot_hides_a_summary(spark: Any, tmp_path: Path) -> None:
     stored_run(tmp_path / "held")
     (tmp_path / f"._a{SUFFIX}").touch()
@@ -102,6 +105,7 @@ def test_at_a_url_only_a_dot_hides_a_summary(spark: Any, tmp_path: Path) -> None
             at_url(spark, given)
 
 
+@pytest.mark.exhaustive
 def test_file_sources_read_the_same(spark: Any, runs: Path, expected: Any) -> None:
     sources = at_url(spark, runs)
     assert [remark.rpartition("/")[2].partition(":")[0] for remark in sources.remarks] == ["no-run", "comparison.json"]
@@ -165,6 +169,7 @@ def test_unusable_summary_is_an_error(spark: Any, tmp_path: Path, content: bytes
     assert raised.value.where == str(file)
 
 
+@pytest.mark.exhaustive
 def test_only_the_empty_one_of_several_summaries_at_a_url_is_an_error(spark: Any, tmp_path: Path) -> None:
     for seed in (7, 8):
         row = FORMAT_1.replace("seed-7", f"seed-{seed}")

@@ -48,6 +48,7 @@ def project(spark, tmp_path_factory):
     return project
 
 
+@pytest.mark.exhaustive
 def test_the_upgrade_note_exports_every_table_as_json_and_csv(project):
     tables = {file.stem for file in project.glob("report/tables/*.parquet")}
     assert {file.stem for file in project.glob("*.csv")} == tables

@@ -44,6 +44,7 @@ def test_the_shards_together_never_used_a_plugin_and_a_limit(spark, shards):
     assert selector.startswith("no run called the selector demote")
 
 
+@pytest.mark.exhaustive
 def test_a_lost_shard_counts_although_the_store_has_it(spark, shards, tmp_path):
     Store.open(spark, Location.of(tmp_path / "store")).add(read_rows(spark, find_sources(spark, shards[1:])))
     out = tmp_path / "report"

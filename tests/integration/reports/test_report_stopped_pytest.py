@@ -39,6 +39,7 @@ SESSIONS = {
 }
 
 
+@pytest.mark.exhaustive
 def test_only_selected_seeds_that_did_not_run_are_missing(spark, pytester):
     pytester.makeconftest(STOP)
     pytester.makepyfile(test_stopped=MARKED)

@@ -104,6 +104,7 @@ def test_later_calls_read_only_new_sources_and_equal_a_rebuild(spark: SparkSessi
     assert (again.added, seeds(again.scope), files(store)) == (0, [1], before)
 
 
+@pytest.mark.exhaustive
 def test_a_shard_uploaded_again_counts_once(spark: SparkSession, tmp_path: Path) -> None:
     store = tmp_path / "store"
     original = shard(tmp_path / "b.runs.jsonl.gz", run_json(1), run_json(2))
@@ -121,6 +122,7 @@ def test_a_shard_uploaded_again_counts_once(spark: SparkSession, tmp_path: Path)
     assert not [schema for schema in schemas if re.search("info:struct<schema|result:struct<schema", schema)]
 
 
+@pytest.mark.exhaustive
 def test_a_run_that_has_finished_or_was_repaired_replaces_its_older_row(spark: SparkSession, tmp_path: Path) -> None:
     store, runs = tmp_path / "store", tmp_path / "runs"
     (run_directory(runs, 1) / "verdicts.json").unlink()
@@ -136,6 +138,7 @@ def test_a_run_that_has_finished_or_was_repaired_replaces_its_older_row(spark: S
     assert sorted(map(tuple, merged.scope.select("seed", "damage").collect())) == [(1, None), (2, None), (3, None)]
 
 
+@pytest.mark.exhaustive
 def test_a_kill_at_each_step_adds_all_runs_or_none(
     spark: SparkSession, tmp_path: Path, sample: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -164,6 +167,7 @@ def test_a_kill_at_each_step_adds_all_runs_or_none(
     assert not list(states[2, 1].rglob(f"{long_ago}*"))
 
 
+@pytest.mark.exhaustive
 def test_two_sessions_create_a_store_and_add_overlapping_runs(spark: SparkSession, tmp_path: Path) -> None:
     store, both = tmp_path / "store", shard(tmp_path / "both.runs.jsonl.gz", run_json(3))
     barrier = threading.Barrier(2, timeout=scaled(60))
@@ -405,6 +409,7 @@ def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: Spa
     assert leaves(spark.read.parquet(str(file)).schema) <= leaves(STORED_ROWS)
 
 
+@pytest.mark.exhaustive
 def test_a_released_store_takes_the_figures_of_a_service(spark: SparkSession, tmp_path: Path) -> None:
     def service(successor_s: float | None) -> Service:
         run = Service().fault(1, 2, "latency", node=0).fault(8, 12, "kill", node=0).loses(9, 0).exits(5, 2, 3)
@@ -440,6 +445,7 @@ def test_a_released_store_takes_the_figures_of_a_service(spark: SparkSession, tm
     assert '<h2 id="respawns">' in (out / "report.html").read_text()
 
 
+@pytest.mark.exhaustive
 def test_a_released_store_takes_the_figure_of_an_absent_plugin(
     spark: SparkSession, sample: Path, tmp_path: Path
 ) -> None:

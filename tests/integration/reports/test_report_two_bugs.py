@@ -12,7 +12,7 @@ from kcontroller_reports.report import write_report
 from tests.tools.git import git
 from tests.tools.programs import run_kcontroller
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 SELECTOR = """
 from kcontroller_plugins import RankingSelector

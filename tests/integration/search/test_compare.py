@@ -86,7 +86,7 @@ def test_a_failover_is_no_outage(balanced: Comparison) -> None:
     assert balanced.shortfalls == ()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_variant_does_not_win_on_moves_because_its_partitions_are_offline() -> None:
     """Both followers leave the ISR before the leader dies. Only an unclean election keeps the partition online."""
     kills = ((2, 0.5, 2.5), (0, 1.5, 1.5), (1, 2.5, 3))
@@ -103,6 +103,7 @@ def test_a_variant_does_not_win_on_moves_because_its_partitions_are_offline() ->
     schemas.validate(document, {"$defs": SCHEMA["$defs"], "$ref": "#/$defs/comparison"})
 
 
+@pytest.mark.exhaustive
 def test_the_built_in_selector_does_not_differ_from_itself() -> None:
     comparison = compare(SPEC, BUILT_IN, BUILT_IN, range(9), executor=Remote())
     assert {(one.interval, one.ties, one.better) for one in comparison.figures} == {((0, 0), 9, None)}
@@ -195,7 +196,7 @@ def test_bad_options(words: str, message: str, project: Path) -> None:
     assert (project / "comparison.json").read_text() == '{"mine": 1}'
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_without_scipy_the_error_names_the_extra(project: Path) -> None:
     code = "import sys; sys.modules['scipy'] = None; from pytest_kcontroller.cli import main; sys.exit(main())"
     command = [sys.executable, "-c", code, "compare", "c.toml", "--b", "assignment=rack-aware"]
@@ -215,7 +216,7 @@ def test_a_damaged_file_is_explained(
         storage.read_comparison(tmp_path / "file")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("with_runs", [False, exhaustive(True)])
 @pytest.mark.jvm
 def test_the_report_shows_the_comparison(with_runs: bool, balanced: Comparison, project: Path, browser: Any) -> None:

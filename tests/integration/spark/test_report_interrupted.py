@@ -67,7 +67,7 @@ def check_document(output: bytes, status: int, runs: int = 1) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM), signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM), exhaustive(signal.SIGKILL)])
 def test_signal_leaves_nothing_behind(number: signal.Signals, tmp_path: Path) -> None:
     temporary = tmp_path / "temporary"
     temporary.mkdir()
@@ -110,7 +110,7 @@ sys.exit(main())
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM)])
 def test_interrupt_during_spark_call_prints_one_line(number: signal.Signals, tmp_path: Path) -> None:
     os.mkfifo(fifo := tmp_path / "fifo")
@@ -142,7 +142,7 @@ scan.preview = lambda _: threading.Event().wait()
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_prints_json_if_interrupted_during_scan(tmp_path: Path) -> None:
     argv = [sys.executable, "-c", SCANNING, "report", str(tmp_path), "-o", str(tmp_path / "out"), "--json"]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as reporting:

@@ -125,7 +125,7 @@ def test_results_and_directories_equal_local_ones(spark: SparkSession) -> None:
     assert rows() == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_campaign_run_packs_what_held_and_keeps_failures_that_replay(command: Any) -> None:
     file, seeds = write_rare_bug(Path("rare.toml")), f"{FIRST_FAILING_SEED - 3}..{FIRST_FAILING_SEED}"
     status, document = command(f"campaign run {file} --backend sim --mutant {MUTANT} --seeds {seeds} --executor spark")
@@ -161,7 +161,7 @@ def test_comparison_equals_the_local_one(command: Any) -> None:
     assert len({row.directory for row in rows()}) == 6
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_local_plugin_and_timeout_scale_reach_the_worker(
     spark: SparkSession, plugins: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -173,7 +173,7 @@ def test_local_plugin_and_timeout_scale_reach_the_worker(
     assert "kct_unused.py" not in task_plugins.collect(PROBE.plugins)[1]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_crashing_plugin_gives_the_local_error_after_the_finished_runs(spark: SparkSession) -> None:
     Path("campaign.toml").write_text(PROBE.campaign)
     crash = replace(PROBE, seed=2, env={"PROBE": "exit"})
@@ -187,7 +187,7 @@ def test_crashing_plugin_gives_the_local_error_after_the_finished_runs(spark: Sp
     assert (remote.type, [first, hint]) == (local.type, str(local.value).splitlines()[::2])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_ctrl_c_cancels_a_hanging_run_and_leaves_the_rows(spark: SparkSession, tmp_path: Path) -> None:
     hang = replace(PROBE, seed=2, env={"INTERRUPT": str(os.getpid()), "PID_FILE": str(tmp_path / "pid")})
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -211,7 +211,7 @@ def test_endless_specs_are_read_lazily_and_time_out(spark: SparkSession) -> None
     assert list(SparkExecutor(spark).run(itertools.repeat(TINY), timeout_s=0.001)) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("entry_point", [False, True])
 def test_installed_plugin_that_a_worker_lacks_is_named(
     spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, entry_point: bool
@@ -241,7 +241,7 @@ def test_other_build_and_other_backend_are_rejected(spark: SparkSession, monkeyp
         list(SparkExecutor(spark).run([TINY]))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_task_names_this_package_if_python_lacks_it(tmp_path: Path) -> None:
     from pyspark import cloudpickle
 

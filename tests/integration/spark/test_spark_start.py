@@ -45,6 +45,7 @@ def test_starts_whatever_the_user_locale_home_and_java_options(tmp_path: Path) -
     assert "[gc" not in done.stdout
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("conf", "expected"),
     [
