@@ -135,6 +135,7 @@ def test_faults_apply_to_containers_of_a_user_image(image: str, in_containers: s
     assert any(event["type"] == "close-session" for event in history.of(ZkTxn))
 
 
+@pytest.mark.exhaustive
 def test_start_error_shows_a_docker_run_command(kc_system: KSystems, image: str) -> None:
     with pytest.raises(StartError) as ended:
         kc_system(["-c", "raise SystemExit('no licence')"], image=image, env={"ZK": "{zk}", "TOKEN": "s3"}, nodes=1)
@@ -161,6 +162,7 @@ http.server.HTTPServer((own, int(port)), http.server.SimpleHTTPRequestHandler).s
 """
 
 
+@pytest.mark.exhaustive
 def test_user_of_the_image_reads_its_template_and_serves_its_url(
     kc_system: KSystems, image: str, tmp_path: Path
 ) -> None:
@@ -192,6 +194,7 @@ def test_environment_values_do_not_appear_in_any_command_line(image: str, tmp_pa
     assert log.read_text() == f"{secret}\n"
 
 
+@pytest.mark.exhaustive
 def test_failed_zookeeper_container_does_not_fail_local_clusters(pytester: pytest.Pytester, in_containers: str) -> None:
     pytester.makeconftest(
         f"""
@@ -226,6 +229,7 @@ def test_an_edit_of_the_same_size_gives_a_new_image_name(in_containers: str, tmp
     assert len(names) == 2
 
 
+@pytest.mark.exhaustive
 def test_rebuilt_base_gives_a_new_image_name(in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:
     names, tag = list[str](), f"kcontroller-base:{os.getpid()}"
     first = base()
@@ -238,6 +242,7 @@ def test_rebuilt_base_gives_a_new_image_name(in_containers: str, monkeypatch: py
     assert len(set(names)) == 2
 
 
+@pytest.mark.exhaustive
 def test_mark_used_updates_the_last_use(in_containers: str) -> None:
     """Otherwise another project's build could remove the image while a cluster still needs it."""
     tag = f"kcontroller-base:used-{os.getpid()}"
@@ -271,6 +276,7 @@ def states(node: int) -> set[str]:
     return found
 
 
+@pytest.mark.exhaustive
 def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image: str) -> None:
     command = ["-c", FORKING, "{zk}", "{id}", "{session_timeout_ms}"]
     system = kc_system(command, image=image, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=4000)
@@ -291,6 +297,7 @@ def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image:
     system.check(owned_after_healing(LEADER), exists_after_healing("/my/members/*", count=2))
 
 
+@pytest.mark.exhaustive
 def test_container_fault_heals_after_the_container_was_replaced(kc_system: KSystems, image: str) -> None:
     command = ["/srv/elect.py", "{zk}", "{id}", "{session_timeout_ms}"]
     more: dict[str, Any] = {"nodes": 1, "ready": "znode:/my/members/{id}", "session_timeout_ms": 3000, "respawn": True}

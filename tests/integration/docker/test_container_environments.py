@@ -108,6 +108,7 @@ def test_an_ordinary_user_runs_a_campaign_in_containers(in_containers, home):
     assert sorted(path.name for path in home.iterdir()) == ["failover.toml", "runs"]
 
 
+@pytest.mark.exhaustive
 @needs_root
 def test_an_ordinary_user_can_remove_the_files_of_a_killed_server(zookeeper_image, home):
     done = run_as_user([sys.executable, "-c", PAUSE_AND_KILL, zookeeper_image, str(home)], home)
@@ -136,12 +137,14 @@ def test_an_ensemble_listens_on_loopback_only(zookeeper_image, tmp_path):
     assert {address.ip.removeprefix("::ffff:") for address in addresses} == {"127.0.0.1"}
 
 
+@pytest.mark.exhaustive
 @needs_root
 def test_zookeeper_faults_work_from_another_pid_namespace(zookeeper_image, tmp_path):
     done = run([*OWN_PIDS, sys.executable, "-c", PAUSE_AND_KILL, zookeeper_image, str(tmp_path)], tmp_path)
     assert done.stdout.splitlines() == ["T", "S True", "None"], done.stderr
 
 
+@pytest.mark.exhaustive
 @needs_root
 def test_docker_backend_rejects_another_pid_namespace(in_containers, tmp_path):
     done = run([*OWN_PIDS, *campaign(tmp_path, in_containers)], tmp_path)
@@ -150,6 +153,7 @@ def test_docker_backend_rejects_another_pid_namespace(in_containers, tmp_path):
     assert not list(tmp_path.rglob("node-*.log"))
 
 
+@pytest.mark.exhaustive
 @needs_root
 @pytest.mark.parametrize(
     ("namespace", "prepare", "cause"),

@@ -42,6 +42,7 @@ def run_checks(zookeeper_image, tmp_path):
     return run
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("shape", exhaustive_except(SHAPES, "dind"))
 def test_the_fixtures_work_and_doctor_knows_whether_the_backend_does(shape, run_checks, tmp_path):
     on_loopback = shape not in ("dind", "socket")

@@ -149,6 +149,7 @@ def create_project(cell, project, python):
     return project / package
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("cell", exhaustive_except(CELLS, "flat-editable-entry"))
 def test_docker_agrees_with_process_before_and_after_an_edit(cell, python, in_containers, tmp_path):
     package = create_project(cell, tmp_path / "shop", python)

@@ -110,6 +110,7 @@ def test_the_runner_agrees_with_the_host_twice(tmp_path, kind):
     assert {path: path.read_text() for path in root.rglob("*.py")} == sources
 
 
+@pytest.mark.exhaustive
 def test_an_edit_changes_the_verdict_in_the_image_of_the_guide(tmp_path):
     root = create_project("uv", tmp_path)
     files = {"copied.pth": "/opt/copied", "pytest_kcontroller/__init__.py": "raise SystemExit('an older release')"}
@@ -208,6 +209,7 @@ def test_constraints_apply_to_every_layer_and_add_no_package(tmp_path):
     assert installed == ["declared==1", "earlier==1", "listed==1", "mapped==1"], done.stdout
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("create", exhaustive_except(["ln -s /run", "mkdir", "true"], "ln -s /run"))
 def test_the_socket_has_its_usual_path_without_a_mount_there(tmp_path, create):
     append(tmp_path / "Dockerfile", f"ARG BASE\nFROM $BASE\nRUN rm -rf /var/run && {create} /var/run")

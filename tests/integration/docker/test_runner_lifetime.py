@@ -56,6 +56,7 @@ def objects_of(*sessions):
     return [leftover for leftover in found if leftover.session in sessions]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("options", ["--docker", pytest.param("", marks=pytest.mark.exhaustive)])
 def test_a_cancel_reaches_the_command_of_a_script(tmp_path, options):
     subprocess.run(cancelled_script(tmp_path, *options.split()), cwd=tmp_path, check=True)

@@ -77,6 +77,7 @@ def test_container_is_labelled_and_removed_on_stop(zookeeper_image: str, tmp_pat
     assert "PrepRequestProcessor" in (tmp_path / "log").read_text()
 
 
+@pytest.mark.exhaustive
 def test_immediate_exit_is_a_start_error_with_the_log(zookeeper_image: str, tmp_path: Path) -> None:
     (tmp_path / "zk" / "data" / "version-2").mkdir(parents=True)
     (tmp_path / "zk" / "data" / "version-2" / "log.1").write_text("not a transaction log")
@@ -127,6 +128,7 @@ def test_missing_engine_is_a_clear_error(tmp_path: Path, monkeypatch: pytest.Mon
         assert caught.value.seconds > 0
 
 
+@pytest.mark.exhaustive
 def test_a_start_that_is_cancelled_leaves_nothing(zookeeper_image: str, tmp_path: Path) -> None:
     async def run() -> None:
         starting = asyncio.ensure_future(
@@ -141,6 +143,7 @@ def test_a_start_that_is_cancelled_leaves_nothing(zookeeper_image: str, tmp_path
     assert own_containers() == []
 
 
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("many_open_files")
 def test_container_that_exits_is_noticed_and_removed(zookeeper_image: str, tmp_path: Path) -> None:
     async def run() -> None:
@@ -184,6 +187,7 @@ def test_sigkill_of_the_owner_leaves_only_the_transaction_log(
     assert (tmp_path / "kept" / "version-2").is_dir()
 
 
+@pytest.mark.exhaustive
 def test_container_of_a_killed_supervisor_is_found_and_removed(owner: tuple[subprocess.Popen[str], str]) -> None:
     process, name = owner
     (guard,) = subprocess.run(
@@ -227,6 +231,7 @@ def test_a_process_that_cannot_run_is_an_error(tmp_path: Path, monkeypatch: pyte
         asyncio.run(run())
 
 
+@pytest.mark.exhaustive
 def test_engine_does_not_recreate_a_removed_bind_mount(
     zookeeper_image: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

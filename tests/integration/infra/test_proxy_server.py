@@ -103,6 +103,7 @@ def own_containers() -> list[str]:
     return [leftover.name for leftover in leftover_containers() if f"-toxiproxy-{session_id()}-" in leftover.name]
 
 
+@pytest.mark.exhaustive
 def test_a_server_in_a_container(image_with_toxiproxy: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(CHOICE_VARIABLE, f"container={image_with_toxiproxy}")
 

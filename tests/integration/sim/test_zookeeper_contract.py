@@ -25,7 +25,7 @@ GRANTED_MS = {60_000: 100.0, 4000: 4.0, 400: 0.3}
 Use = Callable[[ZooKeeper], Awaitable[None]]
 
 
-@pytest.fixture(params=["embedded", pytest.param("container", marks=pytest.mark.slow)])
+@pytest.fixture(params=["embedded", pytest.param("container", marks=pytest.mark.exhaustive)])
 def image(request: pytest.FixtureRequest) -> str | None:
     return request.getfixturevalue("zookeeper_image") if request.param == "container" else None
 

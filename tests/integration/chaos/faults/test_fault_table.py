@@ -33,7 +33,7 @@ UNSUPPORTED = {
 RUNS = [
     pytest.param("sim", (), id="sim", marks=pytest.mark.simulated),
     pytest.param("process", (), id="process", marks=pytest.mark.slow),
-    pytest.param("docker", (*CONTAINER_ONLY, *SIZED), id="docker-only", marks=pytest.mark.slow),
+    pytest.param("docker", (*CONTAINER_ONLY, *SIZED), id="docker-only", marks=pytest.mark.exhaustive),
     pytest.param("docker", (), id="docker", marks=pytest.mark.exhaustive),
 ]
 """A backend and its faults, by default all. Kafka takes minutes on many cores, so only its stored times are checked."""

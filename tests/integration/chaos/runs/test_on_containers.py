@@ -31,6 +31,7 @@ def options(zookeeper_image: str) -> list[str]:
     return ["--kc-zookeeper=container", f"--kc-zookeeper-image={zookeeper_image}", "--kc-require=docker"]
 
 
+@pytest.mark.exhaustive
 def test_fixtures_run_on_a_container(pytester: pytest.Pytester, options: list[str]) -> None:
     pytester.makepyfile(
         """
