@@ -36,7 +36,7 @@ def greeting(address: str) -> bytes:
         return connection.recv(100)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(backends=["process"])
 def test_link_faults_apply_to_addresses_that_are_published_in_zookeeper(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=3, ports=["api"], ready="znode:/members/{id}")

@@ -113,6 +113,7 @@ def test_a_fault_on_a_bypassed_link_is_rejected(service: Service) -> None:
     system.check()
 
 
+@pytest.mark.exhaustive
 def test_a_later_bypass_withdraws_the_observation(service: Service) -> None:
     system, net = service.system, service.system.net
     unused = "no node was seen using the links between nodes (1-2)"

@@ -70,11 +70,13 @@ def test_a_short_cut_only_delays_the_data(tmp_path: Path) -> None:
     assert (details["overall"], notes(details)) == ("held", []), details
 
 
+@pytest.mark.exhaustive
 def test_reset_closes_the_connection_after_a_short_cut(tmp_path: Path) -> None:
     details = run_cut(tmp_path, session_ms=20_000, cut_s=0.3, more="reset = true")
     assert violated(details) == ["nodes-stay-up"], details
 
 
+@pytest.mark.exhaustive
 def test_a_cut_from_an_ensemble_lasts_while_the_client_tries_other_servers(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(f"""\
 [campaign]
@@ -100,6 +102,7 @@ duration_s = 7
     assert (result.verdict, result.details["faults"][0]["status"]) == ("held", "healed"), result.details
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(not REAL, reason="no real toxiproxy server")
 def test_a_run_on_the_real_server_notes_the_difference(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with real() as server:
@@ -109,6 +112,7 @@ def test_a_run_on_the_real_server_notes_the_difference(tmp_path: Path, monkeypat
     assert [note.partition(": ")[2] for note in notes(details)] == [IMITATED_CUT]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.parametrize("advertised", [[], exhaustive(["{advertise}"])], ids=["peers", "advertised"])
 def test_a_peer_sees_a_kill_only_after_healing(kc_system: KSystems, advertised: list[str]) -> None:

@@ -32,7 +32,7 @@ heal_before_end_s = 0
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.fixed_times("the generator chooses the times, which are what is tested")
 def test_the_run_stores_the_schedule_for_the_negotiated_timeout(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

@@ -71,6 +71,7 @@ def test_pause_stop_and_kill_reach_a_detached_process(kc_system: KSystems) -> No
     assert states(main, worker) == [None, None]
 
 
+@pytest.mark.exhaustive
 @slow
 def test_processes_that_outlive_the_main_process_stay_part_of_the_node(kc_system: KSystems) -> None:
     system = start(kc_system, "foreground")
@@ -119,6 +120,7 @@ def test_faults_on_the_main_process_spare_the_others_and_a_crash_does_not(kc_sys
     assert [event["status"] for event in system.history.of("process.exited")] == [-9, -15, -15, 0]
 
 
+@pytest.mark.exhaustive
 @slow
 def test_kill_mode_mixed_signals_the_main_process_and_kills_the_rest(kc_system: KSystems) -> None:
     system = start(kc_system, "foreground", kill_mode="mixed")
@@ -127,6 +129,7 @@ def test_kill_mode_mixed_signals_the_main_process_and_kills_the_rest(kc_system: 
     assert (states(worker), pids(system, "saved")) == ([None], [])
 
 
+@pytest.mark.exhaustive
 @slow
 @pytest.mark.parametrize("mode", ["daemon", exhaustive("launcher")])
 def test_a_command_that_daemonizes_runs_until_its_last_process_exits(kc_system: KSystems, mode: str) -> None:
@@ -202,6 +205,7 @@ threading.Event().wait()
 """
 
 
+@pytest.mark.exhaustive
 @slow
 def test_a_node_is_ready_while_any_of_its_clients_is_connected(kc_system: KSystems) -> None:
     system = kc_system([sys.executable, "-c", TWO_CLIENTS, "{zk}"], nodes=1, ready="log:has stopped")

@@ -13,6 +13,7 @@ from pytest_kcontroller import KSystems
 from pytest_kcontroller.cluster.nodes.program.readiness import check_url
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 
 SERVICE = """
 import http.server, json, sys
@@ -42,7 +43,7 @@ def directory(tmp_path: Path) -> Path:
     return tmp_path
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(backends=["process"])
 def test_service_starts_from_a_template_even_after_a_disk_wipe(kc_system: KSystems, directory: Path) -> None:
     ready = "http://127.0.0.1:{port:api}/health"
@@ -61,14 +62,16 @@ def test_service_starts_from_a_template_even_after_a_disk_wipe(kc_system: KSyste
 
 @pytest.mark.slow
 @pytest.mark.kcontroller(backends=["process"])
-@pytest.mark.parametrize("ready", ["port:api", "command:sh -c 'test -e {dir}/probed || ! touch {dir}/probed'"])
+@pytest.mark.parametrize(
+    "ready", ["port:api", exhaustive("command:sh -c 'test -e {dir}/probed || ! touch {dir}/probed'")]
+)
 def test_readiness_by_named_port_or_command(kc_system: KSystems, directory: Path, ready: str) -> None:
     system = kc_system(COMMAND, nodes=1, directory=directory, templates=["my.json"], ports=["api"], ready=ready)
     assert "status 503" in str(asyncio.run(check_url(f"http://{system.address(0, port='api')}/", scaled(10))))
     assert (Path(system.wait_for_message(0, requests=1)["dir"]) / "probed").exists() is ready.startswith("command")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(backends=["process"])
 def test_error_quotes_the_output_of_the_readiness_command(kc_system: KSystems, directory: Path) -> None:
     ready = "command:sh -c 'echo >>probes; echo $WHY; exit 3'"

@@ -18,7 +18,7 @@ from pytest_kcontroller.model.history import ProcessExited
 from tests.tools.campaign_command import campaign
 from tests.tools.noop_faults import observed_without_injection
 
-pytestmark = [pytest.mark.slow, pytest.mark.kcontroller(backends=["process"])]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.kcontroller(backends=["process"])]
 
 NEVER_RECONNECTS = """\
 import signal, sys, time

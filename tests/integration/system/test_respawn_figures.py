@@ -37,6 +37,7 @@ max_unexplained_respawns = 0
 """
 
 
+@pytest.mark.exhaustive
 def test_a_crash_loop_is_reported_without_verbose_and_exceeds_a_limit(tmp_path: Path) -> None:
     (tmp_path / "crashes.py").write_text(CRASHES)
     (tmp_path / "loop.toml").write_text(FILE)

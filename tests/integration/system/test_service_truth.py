@@ -26,7 +26,7 @@ SEEDS = {3: None, 24: None, 120: None, 980: None, 88445: None, 1050: "leaks-its-
 """The bug of each tested seed. Their sessions last 3 s. Choose again if a new fault or switch changes the draw."""
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.fixed_times("the truth is measured, so any order of events is a valid test")
 @pytest.mark.parametrize("seed", exhaustive_except(SEEDS, 120, 1050))
 def test_the_verdict_is_right(seed, tmp_path):

@@ -39,6 +39,7 @@ path = "/app/counter"
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("mode", "verdict"), [("no-sync", "violated"), ("sync", "held")])
 def test_only_sync_protects_a_read_from_a_lagging_follower(tmp_path, mode, verdict):
     file = tmp_path / "campaign.toml"

@@ -107,6 +107,7 @@ time.sleep(600)
 """
 
 
+@pytest.mark.exhaustive
 def test_program_that_never_becomes_ready_again_is_a_violation(tmp_path: Path) -> None:
     """The fault counts as healed once the process runs again, so this is not an environment error."""
     (tmp_path / "once.py").write_text(ONCE)
@@ -138,6 +139,7 @@ sys.exit("the session has expired")
 """
 
 
+@pytest.mark.exhaustive
 def test_unexpected_exit_is_reported_with_the_last_output(tmp_path: Path) -> None:
     (tmp_path / "mortal.py").write_text(EXITS_ON_SESSION_LOSS)
     head, _, faults = FILE.partition('id = "frozen"')

@@ -45,6 +45,7 @@ def test_a_lost_write_is_found(kc_system: KSystems) -> None:
         system.check(max_values_never_written=0)
 
 
+@pytest.mark.exhaustive
 def test_a_replica_that_cannot_be_read_is_retried_and_then_unknown(kc_system: KSystems, tmp_path: Path) -> None:
     system = kc_system(COMMAND, nodes=3)
     first, second, third = (echo(type="ok", f="read", node=node, value=[1, 2]) for node in range(3))
@@ -68,6 +69,7 @@ def assert_fails(system: KSystem, script: str, message: str) -> None:
         client.wait_for_ok()
 
 
+@pytest.mark.exhaustive
 def test_clients_that_misbehave(kc_system: KSystems, tmp_path: Path) -> None:
     system = kc_system(COMMAND, nodes=1, ports=["db"], env={"DB": "{port:db}"})
     assert_fails(system, "echo {nodes:db} >&2; exit 1", f"0={system.address(0, port='db')}")
@@ -98,6 +100,7 @@ def test_clients_that_misbehave(kc_system: KSystems, tmp_path: Path) -> None:
     assert not psutil.pid_exists(child) or psutil.Process(child).status() == psutil.STATUS_ZOMBIE
 
 
+@pytest.mark.exhaustive
 def test_simultaneous_clients_are_independent(kc_system: KSystems, tmp_path: Path) -> None:
     system, go = kc_system(COMMAND, nodes=1), tmp_path / "go"
     ok, fail = echo(type="ok", f="ping"), echo(type="fail", f="ping")

@@ -108,6 +108,7 @@ path = "{LEADER}"
 """
 
 
+@pytest.mark.exhaustive
 def test_a_client_that_is_stuck_after_a_wipe_is_a_violation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The node leads again after the first wipe, because it is restarted, but not after the second."""
     monkeypatch.setattr("kcontroller_chaos.runner.engine.CONVERGE_S", 1.0)
