@@ -40,7 +40,7 @@ def test_a_campaign_without_a_command_holds(docs_project: Callable[..., Any], bl
     assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_requests_held_across_a_controller_change_are_rejected(docs_project: Callable[..., Any]) -> None:
     project = docs_project([block for block in blocks() if block.title == "late-orders.toml"])
     ran = project.kcontroller("campaign", "run", "late-orders.toml", "--backend", "sim", "--seeds", "1..10")

@@ -131,7 +131,7 @@ def test_every_shell_step_runs_as_written(tmp_path):
     assert "seconds since the start of the run</text>" in (artifacts["report"] / "report.html").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_the_smallest_workflow_runs_tests_and_seeds(tmp_path):
     pytest.importorskip("pip", reason="the workflow needs pip")
@@ -153,7 +153,7 @@ def test_a_failing_test_fails_its_job(tmp_path):
         run_job("tests", tmp_path, {})
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_job_that_checks_nothing_fails(tmp_path):
     for module in ("pip", "pyspark", "matplotlib"):
         pytest.importorskip(module, reason=f"the workflow needs {module}")
@@ -190,7 +190,7 @@ def test_the_hunt_has_new_seeds_and_fails_only_for_the_plugin(status):
     assert " --only-plugins --from-seed 700000 " in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_strategy_that_excludes_a_broker_passes_the_simulated_steps(tmp_path):
     """Seed 2 of `builtin:explore` has a topic with a replica on every broker."""
     (tmp_path / "cordon.py").write_text(Path(cordon.__file__).read_text())

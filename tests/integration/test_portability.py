@@ -155,7 +155,7 @@ def test_the_plugin_tools_run(run, tmp_path):
     assert "offline" in run(*KCONTROLLER, "selectors", "--plugin", "mine")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("new_mac")
 def test_on_macos_the_readme_example_passes(run, tmp_path):
     for name, text in re.findall(r'```python title="(.+?)"\n(.*?)```', (ROOT / "README.md").read_text(), re.DOTALL):
@@ -222,7 +222,7 @@ def test_on_macos_fixtures_report_the_platform_first_and_a_missing_engine_is_an_
     assert ["needs Linux, and this is macOS" in case for case in cases] == [True] * 4
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("new_mac")
 def test_on_macos_doctor_requires_only_built_in_nodes(run):
     report = json.loads(run(*KCONTROLLER, "doctor", "--json"))
@@ -241,14 +241,14 @@ def test_on_windows_commands_with_real_servers_give_one_error(run):
     assert all(part in error for error in errors for part in ON_WINDOWS)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_on_windows_doctor_requires_only_simulation(run):
     report = json.loads(run(*KCONTROLLER, "doctor", "--json", platform="win32"))
     ready = {feature["name"]: feature["ready"] for feature in report["features"]}
     assert (report["ready"], ready["backend sim"], ready["backend process"]) == (True, True, False)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_on_windows_real_fixtures_and_campaigns_give_that_error_and_other_tests_pass(run, tmp_path):
     fixtures = ("kcluster", "kcontroller", "kc_system", "zk", "zookeeper", "zk_proxy", "toxiproxy", "kafka_release")
     tests = "".join(f"def test_{name}({name}): pass\n" for name in (*fixtures, "shared_zookeeper", "tmp_path_factory"))

@@ -38,7 +38,7 @@ def test_it_passes_as_generated(kind: str, tmp_path: Path) -> None:
     assert [offer["name"] for offer in plugin["offers"]] == ["my-rule"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("kind", "rank"), [exhaustive("selector", "broker"), ("strategy", "broker.id")])
 def test_the_readmes_comparison_prefers_kafka_to_the_lowest_id(kind: str, rank: str, tmp_path: Path) -> None:
     assert run_kcontroller("plugins", "new", "lowest", "--kind", kind, cwd=tmp_path).returncode == 0

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main(sys.argv[1:]))"
 QUIET = """
@@ -33,7 +34,7 @@ operations_ok = 0
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("closed", [">&-", "<&- >&- 2>&-"])
+@pytest.mark.parametrize("closed", [exhaustive(">&-"), "<&- >&- 2>&-"])
 def test_run_completes_with_closed_streams(closed: str, tmp_path: Path) -> None:
     (tmp_path / "quiet.toml").write_text(QUIET)
     command = [sys.executable, "-c", PROGRAM, "campaign", "run", "quiet.toml", "--backend", "sim"]
@@ -44,7 +45,7 @@ def test_run_completes_with_closed_streams(closed: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("closed", ["<&-", "<&- >&- 2>&-"])
+@pytest.mark.parametrize("closed", [exhaustive("<&-"), "<&- >&- 2>&-"])
 def test_child_process_gets_all_standard_streams(closed: str, tmp_path: Path) -> None:
     """`kcontroller report <&-` could not start Java, because another file had become descriptor 0."""
     child = "import os; [os.fstat(descriptor) for descriptor in (0, 1, 2)]"
@@ -69,7 +70,7 @@ def test_usage_error_keeps_its_status_with_a_broken_stderr() -> None:
     assert result.returncode == 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.usefixtures("hangups")
 def test_closed_terminal_interrupts_the_runs(tmp_path: Path) -> None:
     """Every write fails afterwards, including the one that clears the progress line."""

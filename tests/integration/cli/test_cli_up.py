@@ -98,7 +98,7 @@ def test_reports_events_and_stops_on_ctrl_c(tmp_path: Path) -> None:
     assert [*tmp_path.iterdir(), *outside(cluster)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("number", [signal.SIGTERM, exhaustive(signal.SIGHUP), exhaustive(signal.SIGKILL)])
 @pytest.mark.usefixtures("hangups")
 def test_other_signals_clean_up(number: signal.Signals, tmp_path: Path) -> None:
@@ -117,7 +117,7 @@ def test_other_signals_clean_up(number: signal.Signals, tmp_path: Path) -> None:
     assert [*tmp_path.iterdir(), *outside(cluster)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("form", ["text", exhaustive("json")])
 def test_stops_when_stdout_is_closed(form: str, tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", *(["--json"] if form == "json" else [])) as cluster:
@@ -131,7 +131,7 @@ def test_stops_when_stdout_is_closed(form: str, tmp_path: Path) -> None:
     assert [*tmp_path.iterdir(), *outside(cluster)] == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_ctrl_c_during_startup_cleans_up(tmp_path: Path) -> None:
     with up(tmp_path) as cluster:
         cluster.until("starting ZooKeeper and 3 nodes")
@@ -145,7 +145,7 @@ def zookeeper_of(cluster: Up) -> psutil.Process:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_sigkill_after_zookeeper_exited_cleans_up(tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1") as cluster:
         cluster.until("1 node is up")
@@ -166,7 +166,7 @@ def outside(cluster: Up) -> list[Path]:
     return list(Path("/tmp").glob(f"kcontroller-{cluster.process.pid}-*"))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_zookeeper_exit_gives_status_6(tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", "--keep", str(tmp_path / "kept")) as cluster:
         cluster.until(r"^  node 0")

@@ -64,6 +64,7 @@ def run(directory: Path, backend: str, *workloads: str) -> Any:
     return json.loads(path.read_text())
 
 
+@pytest.mark.exhaustive
 def test_own_and_built_in_workloads_share_a_topic(tmp_path: Path) -> None:
     verdicts = run(tmp_path, "process", command("produce"), command("assigned"), 'kind = "produce"', 'kind = "consume"')
     assert verdicts["overall"] == "held", verdicts["parts"]

@@ -62,6 +62,7 @@ def test_a_crash_after_a_fault_is_violated_and_never_holds_without_the_invariant
     assert "exited with status 1" in replayed.error
 
 
+@pytest.mark.exhaustive
 def test_a_shell_loop_restarts_a_service_which_still_gets_sigterm(tmp_path):
     result = run(tmp_path, f"sh -c 'until {service('fragile')}; do sleep 1; done'")
 
@@ -72,6 +73,7 @@ def test_a_shell_loop_restarts_a_service_which_still_gets_sigterm(tmp_path):
     assert result.details["records"]["duplicates"] == 0
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("command", ["false", exhaustive("sh -c 'sleep 1; exit 1'")])
 def test_an_error_of_a_client_that_never_worked_is_an_environment_error(tmp_path, command):
     result = run(tmp_path, command, keys="")
@@ -80,6 +82,7 @@ def test_an_error_of_a_client_that_never_worked_is_an_environment_error(tmp_path
     assert "exited with status 1" in result.error
 
 
+@pytest.mark.exhaustive
 def test_the_first_line_names_the_backend_for_transactions(tmp_path):
     settings = "{'bootstrap.servers': sys.argv[1], 'transactional.id': 'orders'}"
     script = tmp_path / "client.py"

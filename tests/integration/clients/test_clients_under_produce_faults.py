@@ -46,6 +46,7 @@ at_s = 0
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("idempotent", [False, True], ids=["plain", "idempotent"])
 @pytest.mark.parametrize("client", exhaustive_except(list(CLIENTS), "confluent-kafka"))
 @pytest.mark.kcontroller(backend="process", nodes=1, session_timeout_ms=15_000)

@@ -22,7 +22,11 @@ from tests.tools.kafka_python import (
 from tests.tools.leaked_sockets import IGNORED, leaked_sockets  # noqa: F401 (the second is a fixture)
 from tests.tools.required import skip_or_fail
 
-pytestmark = [pytest.mark.kcontroller(nodes=3, backends=["process"]), pytest.mark.filterwarnings(IGNORED)]
+pytestmark = [
+    pytest.mark.exhaustive,
+    pytest.mark.kcontroller(nodes=3, backends=["process"]),
+    pytest.mark.filterwarnings(IGNORED),
+]
 LIMIT_S = 30
 UNCLEAN = "unclean.leader.election.enable"
 

@@ -37,7 +37,7 @@ async def check_faults(cluster):
     assert expired in [txn.session for txn in txns if txn.type == "close-session"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_admin_session_and_session_expiry_use_a_current_server(tmp_path):
     async def run():
         settings = ClusterSettings(nodes=1, zookeeper=3, peer_proxies=True, session_timeout_ms=20_000)

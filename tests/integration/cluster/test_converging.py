@@ -31,6 +31,7 @@ async def zookeeper_state(cluster: SimCluster, node: int) -> str:
     return str(status.raw["session_state"])
 
 
+@pytest.mark.exhaustive
 def test_waits_for_a_disconnected_node_whose_session_is_still_alive(tmp_path: Path) -> None:
     """The session may expire at any moment. Found by explore.toml with replication factor 7, seed 70017."""
     states: list[str] = []
@@ -59,6 +60,7 @@ def test_waits_for_a_disconnected_node_whose_session_is_still_alive(tmp_path: Pa
     assert states[-2:] == ["suspended", "connected"]
 
 
+@pytest.mark.exhaustive
 def test_waits_for_the_controllers_pending_requests(tmp_path: Path) -> None:
     """A broker registers and leaves. ZooKeeper and the nodes agree before the slowest node gets the first update."""
     known_later: list[bool] = []

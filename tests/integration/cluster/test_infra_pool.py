@@ -103,6 +103,7 @@ def test_next_cluster_sees_no_state_of_the_previous_one(tmp_path: Path) -> None:
         assert run.history().of("zk.txn")
 
 
+@pytest.mark.exhaustive
 def test_the_clients_of_the_previous_cluster_cannot_reach_the_next_one(tmp_path: Path) -> None:
     addresses = []
 
@@ -120,6 +121,7 @@ def zookeeper_lines(run: ProcessRun) -> list[str]:
     return [line for line in (run.directory / "logs" / "zookeeper.log").read_text().splitlines() if "session" in line]
 
 
+@pytest.mark.exhaustive
 def test_zookeeper_restarts_after_the_first_clusters_directory_is_deleted(tmp_path: Path) -> None:
     """That directory held its log, and a passing test deletes it."""
     first: list[Path] = []
@@ -138,6 +140,7 @@ def test_zookeeper_restarts_after_the_first_clusters_directory_is_deleted(tmp_pa
     assert binding and "dump command" in before, "the log must cover the whole cluster"
 
 
+@pytest.mark.exhaustive
 def test_history_ends_when_the_cluster_stops(tmp_path: Path) -> None:
     """It contains neither the reset nor the next cluster's writes. The stopped cluster cannot cut the reused links."""
     first: list[tuple[ProcessRun, str]] = []
@@ -195,6 +198,7 @@ def test_dirty_infrastructure_is_not_reused(tmp_path: Path) -> None:
     assert addresses[3] == addresses[4]
 
 
+@pytest.mark.exhaustive
 def test_write_between_clusters_prevents_reuse(tmp_path: Path) -> None:
     async def addresses() -> list[str]:
         pool, found = InfraPool(), []
@@ -217,6 +221,7 @@ def test_write_between_clusters_prevents_reuse(tmp_path: Path) -> None:
     assert first != second
 
 
+@pytest.mark.exhaustive
 def test_unexpected_reset_error_stops_the_infrastructure(tmp_path: Path) -> None:
     """For example a bug, or a directory that cannot be removed."""
 
@@ -233,6 +238,7 @@ def test_unexpected_reset_error_stops_the_infrastructure(tmp_path: Path) -> None
     assert asyncio.run(run_one()) == (None, False)
 
 
+@pytest.mark.exhaustive
 def test_infrastructure_that_exited_while_idle_is_not_reused(tmp_path: Path) -> None:
     async def two() -> list[str]:
         pool, addresses = InfraPool(), []
@@ -266,6 +272,7 @@ def test_changed_proxy_selection_prevents_reuse(tmp_path: Path, monkeypatch: pyt
     assert observed[0] != observed[1] == observed[2]
 
 
+@pytest.mark.exhaustive
 def test_reused_proxies_are_reseeded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Uses the embedded server, because the original Toxiproxy ignores the seed."""
     monkeypatch.setenv("KCONTROLLER_TOXIPROXY", "embedded")

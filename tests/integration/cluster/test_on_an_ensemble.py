@@ -7,7 +7,7 @@ import pytest
 from pytest_kcontroller import Chaos, KCluster
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 
-pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
+pytestmark = [pytest.mark.exhaustive, pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])]
 
 
 def process_cluster(kcluster: KCluster) -> RealCluster:

@@ -6,6 +6,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NoReturn
 
+import pytest
+
 from kcontroller_chaos.backends.run import Run, perform
 from kcontroller_chaos.backends.sim import SimRun
 from kcontroller_chaos.campaign.file import load_campaign
@@ -107,6 +109,7 @@ class ForgetfulRun(SilentRun):
     cluster_class = ForgetfulCluster
 
 
+@pytest.mark.exhaustive
 def test_records_that_the_controller_did_not_know_all_nodes_before_the_first_topic(tmp_path: Path) -> None:
     """The topic's leaders may then differ between two runs of the same seed."""
     file = tmp_path / "forgetful.toml"

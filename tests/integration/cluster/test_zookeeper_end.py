@@ -52,7 +52,7 @@ def test_test_fails_with_the_reason_when_zookeeper_dies(pytester: pytest.Pyteste
     ran.stdout.fnmatch_lines(["*ZooKeeper has exited: the JVM exited with status -9*"] * 3)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("sent", "message"),
     [exhaustive("SIGSTOP", "*ZooKeeper was paused from outside"), ("SIGKILL", "*ZooKeeper has exited*")],
@@ -80,7 +80,7 @@ def test_zookeeper_lost_by_the_end_of_a_test_is_a_teardown_error(
     ran.stdout.fnmatch_lines([message])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_next_test_gets_a_new_zookeeper_after_one_dies(
     pytester: pytest.Pytester,
 ) -> None:
@@ -121,7 +121,9 @@ def test_opening_a_session_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
             "node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"
         ),
         ("fault.applied", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"),
-        ("fault.applied", "QuorumPeerMain", signal.SIGSTOP, "ZooKeeper was paused from outside: it has not run for"),
+        exhaustive(
+            "fault.applied", "QuorumPeerMain", signal.SIGSTOP, "ZooKeeper was paused from outside: it has not run for"
+        ),
         exhaustive(
             *("fault.applied", "session_relay", signal.SIGKILL),
             "the session relays have exited: exit status -9",

@@ -206,6 +206,7 @@ def test_real_cluster_survives_corrupt_znodes(kcluster: KCluster) -> None:
     kcluster.restart(old)
 
 
+@pytest.mark.exhaustive
 @settings(max_examples=40, deadline=None, suppress_health_check=list(HealthCheck), derandomize=True)
 @given(st.lists(bad_znodes(), min_size=1, max_size=4))
 def test_cluster_survives_corrupt_znodes(znodes: list[tuple[str, bytes]]) -> None:

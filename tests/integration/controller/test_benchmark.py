@@ -52,6 +52,7 @@ def test_the_benchmark_of_outages_measures_every_row() -> None:
             assert 30 <= simulated_s < 31, f"{fault} lasts until the request times out after 30 s"
 
 
+@pytest.mark.exhaustive
 def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:
     """Tests only the Makefile, with a fake Python that fails for one benchmark."""
     (tmp_path / "bin").mkdir()

@@ -10,6 +10,7 @@ from kcontroller_chaos.history.committed import read_all, reader_of
 from kcontroller_chaos.history.txnlog import TxnLogReader
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import can_resume, close_session
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.kcontroller(zookeeper=3, peer_proxies=True)]
@@ -24,7 +25,7 @@ def paths(txns):
     return {op.path for op in chain.from_iterable(txn.ops for txn in txns)}
 
 
-@pytest.mark.parametrize("outcome", ["truncation", "snapshot", "reelection"])
+@pytest.mark.parametrize("outcome", ["truncation", exhaustive("snapshot"), exhaustive("reelection")])
 def test_proposal_counts_only_if_it_takes_effect(zookeeper, tmp_path, outcome):
     ensemble = zookeeper._managed
     [leader] = leaders(zookeeper)
@@ -76,6 +77,7 @@ def test_expiry_by_the_cut_off_leader_does_not_count(zookeeper):
     assert proposed not in expiries(reader_of(ensemble.txn_log_directories))
 
 
+@pytest.mark.exhaustive
 def test_session_is_closed_once_although_the_cut_off_leader_got_the_request(zookeeper, _kc_loop):
     ensemble = zookeeper._managed
     [leader] = leaders(zookeeper)

@@ -14,6 +14,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.directories import new_directory, owner_of_temporary, session_directory
 from pytest_kcontroller.infra.supervision.processes import leftovers, session_id
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive_except_every
 from tests.tools.waiting import wait_until
 
 LIMIT_S = 15
@@ -48,7 +49,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 }
 
 
-@pytest.mark.parametrize("ends", ENDS)
+@pytest.mark.parametrize("ends", exhaustive_except_every(2, ENDS))
 def test_removed_however_the_owner_exits(tmp_path: Path, ends: str) -> None:
     with subprocess.Popen([sys.executable, "-c", OWNER + ENDS[ends], str(tmp_path)]) as owner:
         status = owner.wait(scaled(LIMIT_S))

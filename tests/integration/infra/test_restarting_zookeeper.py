@@ -62,7 +62,7 @@ async def gets_session(address: Address) -> bool:
         writer.close()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_neither_a_relayed_client_nor_a_probe_hangs_on_a_starting_server(tmp_path: Path) -> None:
     async def main() -> None:
         server = EmbeddedZooKeeper(tmp_path / "zookeeper", log=tmp_path / "zookeeper.log")

@@ -23,6 +23,7 @@ from pytest_kcontroller.infra.supervision import processes
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, Supervised, leftovers, session_id
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until_async
 
 LIMIT_S = 15
@@ -117,7 +118,7 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
     assert not [leftover for leftover in leftovers() if leftover.session.startswith(f"{owner.pid}-")]
 
 
-@pytest.mark.parametrize("started", [1, 2, 4, 7])
+@pytest.mark.parametrize("started", [exhaustive(1), 2, exhaustive(4), exhaustive(7)])
 @asyncio_run
 async def test_sigkill_of_the_owner_while_it_starts_children_leaves_nothing(tmp_path: Path, started: int) -> None:
     owner = subprocess.Popen([sys.executable, "-c", STARTING, str(tmp_path)])  # noqa: ASYNC220

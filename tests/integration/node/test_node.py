@@ -161,7 +161,7 @@ async def _leads(w: World, node: int, count: int) -> bool:
     return status is not None and status["leads"] == count
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_node_reconnects_after_its_session_is_closed_externally(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         await w.start(0)
@@ -243,7 +243,7 @@ def test_controller_fails_over_when_killed(tmp_path: Path) -> None:
     run_script(tmp_path, script)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
     point = "controller.before-state-write"
 
@@ -266,7 +266,7 @@ def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
     run_script(tmp_path, script)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_stopping_whole_cluster_skips_controlled_shutdown(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         for node in (0, 1):
@@ -356,7 +356,7 @@ async def _status_and_first_line(file: Path) -> tuple[int, str]:
     return process.returncode, lines[0]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_cli_nodes_use_separate_directories_and_clean_up(tmp_path: Path) -> None:
     """Several `kcontroller node` commands share one folder. Only an explicit --directory is kept."""
     folder = tmp_path / "here"

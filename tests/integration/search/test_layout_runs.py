@@ -64,7 +64,7 @@ def test_faults_target_the_brokers_and_racks_of_the_layout(file: Path, backend: 
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_stored_run_replays_and_shrinks_without_the_layout_file(file: Path) -> None:
     executor = InProcessExecutor()
     (run,) = executor.run([RunSpec.from_file(file, backend="sim", out=file.parent, mutant="KAFKA-5083")])

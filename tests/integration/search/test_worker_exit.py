@@ -10,6 +10,7 @@ from contextlib import suppress
 import psutil
 import pytest
 
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 pytestmark = pytest.mark.slow
@@ -108,14 +109,16 @@ def start(tmp_path, monkeypatch):
         parent.wait()
 
 
-@pytest.mark.parametrize("program", [CONTRACT, SEARCH], ids=["contract", "search"])
+@pytest.mark.parametrize("program", [exhaustive(CONTRACT), SEARCH], ids=["contract", "search"])
 def test_a_killed_parent_leaves_no_process_even_if_the_plugin_keeps_the_gil(program, start, tmp_path):
     _, processes = start(program, "gil")
     psutil.Process(int((tmp_path / "parent").read_text())).kill()  # not a launcher, which would take its tree along
     wait_until(lambda: all(map(is_gone, processes)), "the worker and its child exit")
 
 
-@pytest.mark.parametrize(("program", "verdicts"), [(CONTRACT, []), (SEARCH, ["unknown"])], ids=["contract", "search"])
+@pytest.mark.parametrize(
+    ("program", "verdicts"), [(CONTRACT, []), exhaustive(SEARCH, ["unknown"])], ids=["contract", "search"]
+)
 def test_ctrl_c_leaves_no_process_and_keeps_the_run(program, verdicts, start, tmp_path):
     parent, processes = start(program, "sleep")
     (tmp_path / "ctrl-c").touch()

@@ -40,6 +40,7 @@ LARGE = replace(SMALL, file="large.toml")
 posix = pytest.mark.skipif(sys.platform == "win32", reason="Windows has no SIGKILL")
 
 
+@pytest.mark.exhaustive
 def test_each_campaign_is_measured_before_its_runs_share_the_memory():
     budget = MemoryBudget(1000, SMALL, 100)
 
@@ -54,6 +55,7 @@ def test_each_campaign_is_measured_before_its_runs_share_the_memory():
     assert not budget.admits(LARGE, [SMALL, SMALL])
 
 
+@pytest.mark.exhaustive
 def test_a_run_that_never_fits_runs_alone():
     assert MemoryBudget(1, SMALL, 100).admits(SMALL, [])
 

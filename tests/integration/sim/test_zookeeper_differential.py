@@ -183,7 +183,7 @@ class LossyServer(RealServer):
         self._proxies[client].release()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_transcripts_with_lost_connections_are_equal(
     _kc_image: str | None, tmp_path: Path, cutting_proxy: Callable[[Address], Any]
 ) -> None:

@@ -62,7 +62,7 @@ def test_only_the_partition_that_the_broker_leads_is_unavailable(tmp_path: Path)
     assert [(one["leader"], one["leader_epoch"]) for one in history.of("zk.tree")[-1]["partitions"]] == [(0, 0), (1, 0)]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.sessions
 def test_real_clients_do_not_reach_the_broker(tmp_path: Path) -> None:
     history = history_of(tmp_path, "process")

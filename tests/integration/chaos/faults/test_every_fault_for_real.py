@@ -63,7 +63,7 @@ def test_concurrent_link_faults_are_observed(
     kcluster_module.wait_until_converged()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_no_fault_is_observed_without_injection(kcluster_module: KCluster) -> None:
     """test_every_fault.py checks the resulting verdict on the simulator."""
     assert observed_without_injection(kcluster_module.backend, SUPPORTED) == []

@@ -30,6 +30,7 @@ def run(kind, outage, **options):
     return summary
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("kind", "outage"),
     [

@@ -18,6 +18,7 @@ from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.ensemble_states import is_healthy, leader, modes, states
+from tests.tools.tiers import exhaustive_except_every
 
 pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
 
@@ -50,7 +51,7 @@ def test_restart(kcluster_module: KCluster, chaos: Chaos) -> None:
     assert is_healthy(kcluster_module)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(zookeeper=1, nodes=1, backends=["process"])
 def test_admin_write_times_out_while_zookeeper_is_down(kcluster: KCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """The waiting test is also the one that would heal the fault."""
@@ -98,7 +99,7 @@ def test_lose_quorum(kcluster_module: KCluster, chaos: Chaos) -> None:
     assert is_healthy(kcluster_module)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_externally_reverted_fault_ends_early(kcluster_module: KCluster, chaos: Chaos) -> None:
     servers = kcluster_module._cluster.capability(ZOOKEEPERS)
     fault = chaos.inject("zookeeper_pause")
@@ -110,7 +111,7 @@ def test_externally_reverted_fault_ends_early(kcluster_module: KCluster, chaos: 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault", KINDS, ids=lambda fault: fault.kind)
+@pytest.mark.parametrize("fault", exhaustive_except_every(4, KINDS), ids=lambda fault: fault.kind)
 def test_fault_without_effect_is_not_observed(
     kcluster_module: KCluster, chaos: Chaos, fault: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -146,7 +147,7 @@ def test_invalid_arguments_are_rejected(
     assert kcluster_module.controller is not None
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(zookeeper=1, nodes=1)
 def test_standalone_server(kcluster: KCluster, chaos: Chaos) -> None:
     """The single server matches every role, but has no leader to kill."""
@@ -180,7 +181,7 @@ duration_s = 6
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_expiry_of_the_harness_session_is_not_overload(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The long pause usually expires that session, unless ZooKeeper receives a ping first when it resumes."""
     monkeypatch.setattr("pytest_kcontroller.cluster.admin.session.TIMEOUT_MS", 2000)

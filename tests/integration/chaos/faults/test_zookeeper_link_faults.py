@@ -36,6 +36,7 @@ def move_to_leader(kcluster, node):
     kcluster.backend.driver.call(move())
 
 
+@pytest.mark.exhaustive
 def test_a_node_on_the_leader_moves_and_a_second_lag_leaves_the_first_in_place(kcluster_module, chaos):
     move_to_leader(kcluster_module, 0)
     with chaos.fault("lagging_follower", target=0) as first:
@@ -51,6 +52,7 @@ def test_a_node_on_the_leader_moves_and_a_second_lag_leaves_the_first_in_place(k
     assert is_healthy(kcluster_module)
 
 
+@pytest.mark.exhaustive
 def test_isolating_a_nodes_server_reports_that_it_led(kcluster_module, chaos):
     move_to_leader(kcluster_module, 0)
     before = leader(kcluster_module)
@@ -63,6 +65,7 @@ def test_isolating_a_nodes_server_reports_that_it_led(kcluster_module, chaos):
     assert is_healthy(kcluster_module)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("fault", "method", "parameters"),
     [(IsolateServer, "isolate", {}), exhaustive(LaggingFollower, "lag", {"lag_ms": 1500})],
@@ -79,6 +82,7 @@ def test_a_fault_without_effect_is_not_observed(kcluster_module, chaos, monkeypa
     assert ("try a longer `lag_ms`" in str(raised.value)) == (fault is LaggingFollower)
 
 
+@pytest.mark.exhaustive
 def test_a_server_that_rejoins_early_is_reported(kcluster_module, chaos):
     fault = chaos.inject("zookeeper_isolate_server")
     (server,) = fault.observed()["servers"]

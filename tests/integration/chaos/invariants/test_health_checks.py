@@ -127,7 +127,7 @@ def test_the_same_on_kafka(tmp_path, kafka_release):
     check_restart("kafka", tmp_path)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_script_that_hangs_before_the_first_fault_is_ended_and_no_fault_starts(tmp_path):
     result = run(BROKERS + entry(HANGS, f'within_s = 1\ndirectory = "{tmp_path}"'), tmp_path)
 
@@ -138,7 +138,7 @@ def test_a_script_that_hangs_before_the_first_fault_is_ended_and_no_fault_starts
     assert [state_of(pid) for pid in pids_in(tmp_path)] == [None, None]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_after_healing_a_hung_attempt_is_retried_and_a_slow_script_is_spared(tmp_path, monkeypatch):
     monkeypatch.setenv("KC_TIMEOUT_SCALE", "1")
     hangs_once = "sh -c 'echo >> {dir}/tries; test $(wc -l < {dir}/tries) != 2 || sleep 1000'"
@@ -197,7 +197,7 @@ def test_a_stall_of_the_host_does_not_use_up_the_time(tmp_path):
     assert read_history(history).of("health.checked")[0]["status"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(backend="process", nodes=1)
 def test_each_check_of_a_test_runs_the_command(kcluster, tmp_path):
     retried = healthy_after_healing("sh -c 'test -f {dir}/tried || ! touch {dir}/tried'")

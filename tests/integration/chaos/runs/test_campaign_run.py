@@ -41,7 +41,7 @@ def test_smoke_holds_and_every_fault_is_observed(tmp_path: Path) -> None:
     assert len(value["elections"]) >= 5, "the first one, and one after each fault on the controller"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_deposed_controller_is_fenced(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "zombie.toml", "--seeds", 1, out=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -127,7 +127,7 @@ def test_rejects_invalid_input_before_starting(arguments: list[object], message:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "number", [signal.SIGINT, exhaustive(signal.SIGTERM), exhaustive(signal.SIGHUP), signal.SIGKILL]
+    "number", [signal.SIGINT, exhaustive(signal.SIGTERM), exhaustive(signal.SIGHUP), exhaustive(signal.SIGKILL)]
 )
 @pytest.mark.usefixtures("hangups")
 def test_signal_leaves_a_readable_run_and_no_processes(number: signal.Signals, tmp_path: Path) -> None:
@@ -195,7 +195,7 @@ duration_s = 6
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_node_crash_is_a_violation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "crasher_plugin.py").write_text(CRASHER)
     (tmp_path / "crash.toml").write_text(CRASH)
@@ -207,7 +207,7 @@ def test_node_crash_is_a_violation(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "overloaded" not in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_reports_trigger_that_never_fires(tmp_path: Path) -> None:
     never = (
         '[campaign]\nname = "never"\nduration_s = 1\nseeds = "1"\n[[faults]]\nkind = "kill"\nwhen = "epoch.changed"\n'

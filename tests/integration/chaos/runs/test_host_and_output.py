@@ -15,13 +15,14 @@ from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import EnvironmentFailure, InvariantError
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 VIOLATED = ["campaign", "run", "builtin:zombie", "--backend", "sim", "--mutant", "KAFKA-6082"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [["--seeds", "1..2"], ["--seeds", "1", "--json"]], ids=["text", "json"])
+@pytest.mark.parametrize("options", [["--seeds", "1..2"], exhaustive(["--seeds", "1", "--json"])], ids=["text", "json"])
 def test_a_full_stdout_does_not_replace_the_verdict(tmp_path, capsys, options):
     with Path("/dev/full").open("w") as full, contextlib.redirect_stdout(full):
         assert main([*VIOLATED, *options, "--out", str(tmp_path)]) == 1
@@ -49,7 +50,7 @@ class Never(Invariant):
         return Verdict.violated(1, seen="it did not happen", where="the end", witness={"path": "/a"})
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.kcontroller(nodes=1)
 def test_the_harness_measures_its_host(kcluster, monkeypatch):
     def stalls():

@@ -18,7 +18,7 @@ ROOT = Path(__file__).parents[4]
 LOG = ROOT / "tests/data/zookeeper_log"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_three_readers_agree():
     jars = str(Path(pyspark.__file__).parent / "jars" / "*")
     tool = "org.apache.zookeeper.server.persistence.TxnLogToolkit"

@@ -48,7 +48,7 @@ def shift(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return library
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("step_us", "mutant", "status"), [exhaustive(1_000_000, None, 0), (-1_000_000, "KAFKA-3143", 1)]
 )

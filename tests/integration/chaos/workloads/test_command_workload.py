@@ -136,6 +136,7 @@ def test_clients_that_write_nothing_lose_every_expected_message(tmp_path: Path) 
     assert stored["witness"]["violated"] == {"nothing-lost": records["expected"]}
 
 
+@pytest.mark.exhaustive
 def test_a_final_command_that_keeps_failing_is_an_environment_error(tmp_path: Path) -> None:
     result = run(BROKERS, tmp_path)
     assert result.verdict == "environment"
@@ -166,6 +167,7 @@ catch_up_s = 0
 """
 
 
+@pytest.mark.exhaustive
 def test_the_schedule_waits_for_a_client_with_ready_and_notes_one_without(tmp_path: Path) -> None:
     result = run(STARTING, tmp_path)
     history = read_history(result.path / "history")
@@ -174,6 +176,7 @@ def test_the_schedule_waits_for_a_client_with_ready_and_notes_one_without(tmp_pa
     assert note.startswith("'mails' did not grow before the last fault had healed, so the workload command-1")
 
 
+@pytest.mark.exhaustive
 def test_a_client_that_is_never_ready_is_an_environment_error(tmp_path: Path) -> None:
     result = run(STARTING.replace('"command:test -e {dir}/up"', '"log:up"\nready_s = 0.1'), tmp_path)
     assert result.verdict == "environment"

@@ -56,6 +56,7 @@ def run(faults, out, **options):
     return result, {fault["id"]: fault for fault in result.details["faults"]}
 
 
+@pytest.mark.exhaustive
 def test_a_client_is_killed_paused_and_stopped(tmp_path):
     result, faults = run(FAULTS, tmp_path)
     assert result.verdict == "held", (result.error, result.details["parts"])
