@@ -15,6 +15,7 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.campaign_texts import EXPECTED, HEAD, HOLDS, SIM, VIOLATES
 from tests.tools.programs import run_in
+from tests.tools.tiers import exhaustive
 from tests.tools.waiting import wait_until
 
 ROOT = Path(__file__).parents[3]
@@ -262,7 +263,7 @@ def test_rejects_glob_without_matches(pytester: pytest.Pytester, glob: str, mess
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("keep", "kept"), [("never", 0), ("always", 1)])
+@pytest.mark.parametrize(("keep", "kept"), [("never", 0), exhaustive("always", 1)])
 def test_unwritable_runs_directory_falls_back_to_basetemp(pytester: pytest.Pytester, keep: str, kept: int) -> None:
     pytester.makefile(".toml", holds=HOLDS)
     (pytester.path / "runs").write_text("a user's file")  # permissions would not stop root
@@ -274,7 +275,7 @@ def test_unwritable_runs_directory_falls_back_to_basetemp(pytester: pytest.Pytes
     assert (pytester.path / "runs").read_text() == "a user's file"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_items_use_the_selected_backend(pytester: pytest.Pytester) -> None:
     project(pytester)
     result = run_in(pytester, "--kc-backend=sim", "--kc-keep=always", "-k", "seed-2")
@@ -283,7 +284,7 @@ def test_items_use_the_selected_backend(pytester: pytest.Pytester) -> None:
     assert json.loads(metadata.read_text())["backend"] == "sim"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_items_run_under_xdist_and_are_in_junit_xml(pytester: pytest.Pytester) -> None:
     project(pytester)
     result = run_in(pytester, "-n", "2", SIM, "--junitxml=out.xml")
@@ -411,7 +412,7 @@ def test_unknown_verdict_can_be_a_warning(pytester: pytest.Pytester) -> None:
     result.stdout.fnmatch_lines(["*UnknownVerdictWarning*"])
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_each_execution_has_its_own_directory(pytester: pytest.Pytester) -> None:
     """Two files have the same name, and two sessions have the same pid, as in a container."""
     for folder, text in (("a", VIOLATES), ("b", HOLDS)):
@@ -433,7 +434,7 @@ def test_simulated_items_share_one_worker_that_exits_with_pytest(pytester: pytes
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGKILL)])
 def test_no_worker_outlives_an_interrupted_pytest(pytester: pytest.Pytester, number: signal.Signals) -> None:
     command = [sys.executable, "-m", "pytest", *write_campaigns(pytester, hangs=scripted("hang"))]
     with subprocess.Popen(command, cwd=pytester.path, stdout=subprocess.PIPE, text=True) as process:
