@@ -18,6 +18,8 @@ from typing import Any
 import pytest
 from pages import ROOT, Command, blocks, commands
 
+from tests.tools.tiers import exhaustive_except_every
+
 pytestmark = pytest.mark.simulated
 
 RUN_ELSEWHERE = (
@@ -60,7 +62,11 @@ def runs_here(command: Command) -> bool:
     return not any(re.search(pattern, command.text.removeprefix("kcontroller ")) for pattern in ONLY_PARSED)
 
 
-@pytest.mark.parametrize("command", list(filter(runs_here, commands("kcontroller"))), ids=lambda command: command.where)
+@pytest.mark.parametrize(
+    "command",
+    exhaustive_except_every(2, list(filter(runs_here, commands("kcontroller")))),
+    ids=lambda command: command.where,
+)
 def test_a_command_runs_without_a_checkout(docs_project: Callable[..., Any], command: Command) -> None:
     project = docs_project([block for block in blocks() if block.title in FILES])
     shutil.copy(ROOT / "docs/examples/view.json", project.path)

@@ -50,6 +50,13 @@ def _vectors(config: pytest.Config) -> list[Vector]:
     return config.stash[VECTORS] if VECTORS in config.stash else [] if _has_user_input(config) else shared()
 
 
+def _in_its_tier(record: Recording, index: int) -> object:
+    """Every CI run has half of the recordings that `make test` omits."""
+    if record.name in FAST:
+        return record
+    return exhaustive(record) if index % 2 else slow(record)
+
+
 def _simulated(config: pytest.Config) -> list[Recording]:
     return (
         config.stash[SCENARIOS]
@@ -71,7 +78,7 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         run = [vector for vector in _vectors(config) if why_not_run(vector) is None]
         metafunc.parametrize("vector", [pytest.param(vector, id=vector.id) for vector in run])
     if "simulated" in names:
-        cases = [record if record.name in FAST else slow(record) for record in _simulated(config)]
+        cases = [_in_its_tier(record, index) for index, record in enumerate(_simulated(config))]
         metafunc.parametrize("simulated", cases, ids=lambda record: record.name)
     if "real" in names:
         cases = [record if record.name == REAL_IN_CI else exhaustive(record) for record in _real(config)]

@@ -51,7 +51,7 @@ def corrupted(tmp_path: Path) -> dict[str, list[dict[str, Any]]]:
     return bad
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_corrupted_vectors_fail_and_unknown_ones_are_reported(tmp_path: Path) -> None:
     bad = corrupted(tmp_path)
     election = {"strategy": "offline", "assignment": [1], "isr": [1], "live": [1]}

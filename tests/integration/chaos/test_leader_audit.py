@@ -9,6 +9,7 @@ import pytest
 from kcontroller_chaos import search
 from kcontroller_chaos.audit.leader.report import ERRORS, IN_TIME, ISR, RESPONSES
 from pytest_kcontroller.broker.replication import leader, manager, purgatory
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -45,11 +46,11 @@ def test_a_correct_leader_holds_although_a_pause_delays_its_responses(tmp_path: 
     ("owner", "name", "replacement", "invariant"),
     [
         (purgatory.Purgatory, "wake", lambda *_: None, IN_TIME),
-        (leader.Leader, "shrunk_isr", lambda *_: None, IN_TIME),
+        exhaustive(leader.Leader, "shrunk_isr", lambda *_: None, IN_TIME),
         (leader.Leader, "expanded_isr", lambda *_: None, IN_TIME),
-        (leader.Leader, "shrunk_isr", lambda self, _: (1,) if len(self.replica.isr) > 1 else None, ISR),
+        exhaustive(leader.Leader, "shrunk_isr", lambda self, _: (1,) if len(self.replica.isr) > 1 else None, ISR),
         (leader.Follower, "on_fetch", lambda self, _, end, __: setattr(self, "end_offset", end), RESPONSES),
-        (manager.ReplicaManager, "_advance_high_watermark", lambda *_: None, RESPONSES),
+        exhaustive(manager.ReplicaManager, "_advance_high_watermark", lambda *_: None, RESPONSES),
         (manager, "check_follower_epoch", lambda *_: manager.ErrorCode.FENCED_LEADER_EPOCH, ERRORS),
     ],
     ids=["no-wake-up", "no-shrink", "no-expansion", "eager-shrink", "early-commit", "no-commit", "wrong-fence"],

@@ -20,6 +20,7 @@ from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.wire.messages import AlterPartitionRequest, ApiVersionsRequest
 from tests.tools import schemas
 from tests.tools.programs import run_in, run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -41,11 +42,11 @@ def test_equal_recordings_leave_no_files_and_name_the_deliberate_differences(tmp
     [
         ("KAFKA-1188", "short-failover", "differs"),
         ("KAFKA-2300", "short-failover", "never settles"),
-        ("KAFKA-2437", "rejections", "differs"),
-        ("KAFKA-3143", "short-failover", "differs"),
-        ("KAFKA-5083", "short-moves", "differs"),
-        ("KAFKA-9212", "short-moves", "differs"),
-        ("KAFKA-9672", "short-moves", "differs"),
+        exhaustive("KAFKA-2437", "rejections", "differs"),
+        exhaustive("KAFKA-3143", "short-failover", "differs"),
+        exhaustive("KAFKA-5083", "short-moves", "differs"),
+        exhaustive("KAFKA-9212", "short-moves", "differs"),
+        exhaustive("KAFKA-9672", "short-moves", "differs"),
     ],
 )
 def test_a_mutant_fails(mutant, name, outcome, tmp_path):
@@ -83,6 +84,7 @@ def test_bad_input_is_a_usage_error(arguments, message, tmp_path):
     assert message in ran.stderr
 
 
+@pytest.mark.exhaustive
 def test_a_controller_that_never_settles_is_a_result_of_its_own(tmp_path):
     (kafka,) = read_recordings(names=["short-moves"])
     restless = Recording(kafka.scenario, "fork", [kafka.log[0], kafka.log[1] | {"restless": True}])
@@ -162,7 +164,7 @@ def test_alter_partition_falls_back_only_to_an_advertised_version(advertised, ou
     assert check_recording(kafka, Controller(), tmp_path).outcome == outcome
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_generated_difference_recurs_from_its_recording(tmp_path):
     mutant = Controller(mutant="KAFKA-1188")
     found = check_against(generate(1), mutant, Controller(), tmp_path)

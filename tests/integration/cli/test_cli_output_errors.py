@@ -10,6 +10,7 @@ import pytest
 from kcontroller_chaos.conformance import checking
 from kcontroller_chaos.history.rundir import RunDirectory
 from pytest_kcontroller.cli import main
+from tests.tools.tiers import exhaustive
 
 FULL = Path("/dev/full")
 BUG = "builtin:mutants/KAFKA-5083 --mutant KAFKA-5083"
@@ -31,11 +32,11 @@ def kcontroller(command):
     ("command", "status"),
     [
         ("hunt --max-seconds 0", 5),
-        ("hunt --max-seconds 0 --json", 5),
-        ("conform 1003 --mutant KAFKA-1188", 1),
+        exhaustive("hunt --max-seconds 0 --json", 5),
+        exhaustive("conform 1003 --mutant KAFKA-1188", 1),
         ("pack . -o ../nothing-packed", 5),
-        ("plugins list --plugin no_such_plugin", 2),
-        ("plugins list --plugin no_such_plugin --json", 2),
+        exhaustive("plugins list --plugin no_such_plugin", 2),
+        exhaustive("plugins list --plugin no_such_plugin --json", 2),
         ("campaign new mine.toml", 0),
     ],
 )
@@ -63,7 +64,7 @@ def test_lost_listing_is_an_error(command):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("file", ["schedule", "operations"])
+@pytest.mark.parametrize("file", ["schedule", exhaustive("operations")])
 def test_hunt_keeps_its_finding_if_the_rerun_cannot_write(file, monkeypatch, capsys):
     create = RunDirectory.create
 
@@ -82,7 +83,7 @@ def test_hunt_keeps_its_finding_if_the_rerun_cannot_write(file, monkeypatch, cap
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("campaign", "status"), [(BUG, 1), ("builtin:smoke", 6)])
+@pytest.mark.parametrize(("campaign", "status"), [(BUG, 1), exhaustive("builtin:smoke", 6)])
 def test_unwritten_comparison_replaces_only_success(campaign, status, capsys):
     Path("comparison.json.part").symlink_to(FULL)
     assert kcontroller(f"compare {campaign} {VARIANT} --out .") == status

@@ -27,6 +27,7 @@ from pytest_kcontroller.wire.messages import (
 )
 from pytest_kcontroller.wire.topic_ids import topic_id_text
 from tests.tools.client_world import ClientWorld, run_script
+from tests.tools.tiers import exhaustive_except_every
 
 pytestmark = pytest.mark.simulated
 
@@ -127,7 +128,7 @@ async def inject_fault(world: ClientWorld, draw: Any) -> None:
         await cluster.restart(node)
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", exhaustive_except_every(4, range(4)))
 def test_successful_responses_are_in_zookeepers_log(tmp_path: Path, seed: int) -> None:
     successes: list[Success] = []
 

@@ -36,7 +36,7 @@ def with_longer_timeout(spec):
     return variant_spec(spec, spec.load_campaign(), LONGER, "variant B")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_shorter_timeout_has_the_shorter_outage():
     comparison = compared(CLUSTER + KILL + PRODUCER, seeds=range(11))
     better = {figure.name: figure.better for figure in comparison.figures}
@@ -62,7 +62,7 @@ def test_one_note_says_that_outages_were_not_measured(more):
     assert "`produce` workload" in note
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_both_variants_run_the_files_schedule_and_replay(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     spec = RunSpec(campaign=CLUSTER.replace("duration_s = 5", "duration_s = 15") + GENERATOR, backend="sim")

@@ -74,6 +74,7 @@ def test_a_strategy_that_ends_with_one_busy_broker_loses(tmp_path: Path) -> None
     assert "less work" not in output and "0 to 0" not in output
 
 
+@pytest.mark.exhaustive
 def test_a_strategy_that_rejects_a_topic_wins_nothing(tmp_path: Path) -> None:
     figures, output = compare("small-only", tmp_path)
     assert "B" not in {figure["better"] for figure in figures.values()}
@@ -96,6 +97,7 @@ def test_the_notes_of_each_layout_are_printed_once(tmp_path: Path) -> None:
         assert [line for line in ran.stdout.splitlines() if note in line] == [f"{name}: {note}" for name in files]
 
 
+@pytest.mark.exhaustive
 def test_a_setting_that_only_prolongs_the_runs_changes_no_balance(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(
         'campaign = { name = "c", duration_s = 3 }\ncluster = { nodes = 3 }\ntopics = [{ name = "a", partitions = 3 }]\n'

@@ -78,6 +78,7 @@ def minimized(stored: StoredRun, executor: Recording) -> Shrink:
     return shrink
 
 
+@pytest.mark.exhaustive
 def test_early_ends_give_the_result_of_whole_runs(stored: StoredRun) -> None:
     early = Recording()
     whole = WholeRuns()

@@ -280,13 +280,13 @@ def test_unreached_mutant_is_not_a_survivor(tmp_path: Path) -> None:
             2,
             "cannot be generated: ZeroDivisionError('of mine')\n  -> to reproduce: kcontroller campaign run ",
         ),
-        (
+        exhaustive(
             EXPLICIT,
             7,
             3,
             "seed 1: the worker process exited with status 7; last lines of its output:\n    my last words",
         ),
-        (EXPLICIT, 0, 3, "the worker process exited with status 0; last lines"),
+        exhaustive(EXPLICIT, 0, 3, "the worker process exited with status 0; last lines"),
     ],
 )
 def test_error_in_a_run_fails_the_hunt(tmp_path: Path, campaign: str, exits: int, status: int, output: str) -> None:
@@ -298,7 +298,7 @@ def test_error_in_a_run_fails_the_hunt(tmp_path: Path, campaign: str, exits: int
     assert "--seeds 1 --backend sim --plugin broken" in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_ten_environment_failures_stop_the_hunt(tmp_path: Path) -> None:
     (tmp_path / "waits.toml").write_text(NEVER_APPLIED)
     done = hunt(tmp_path, tmp_path / "waits.toml")
@@ -326,7 +326,7 @@ def test_rejected_topics_stop_the_hunt_only_if_no_seed_holds(tmp_path: Path, mos
     ("interrupted", "status", "expected"),
     [
         ("", 3, ("otherwise seed 2: violated  ", "more seeds: ")),
-        ("yes", 130, ("otherwise seed 2: violated, but no run directory",)),
+        exhaustive("yes", 130, ("otherwise seed 2: violated, but no run directory",)),
     ],
 )
 def test_nondeterministic_run_does_not_hide_the_violation(
@@ -406,7 +406,7 @@ def test_signal_stops_the_hunt_and_prints_totals(
     assert re.search(r"schedules?, .* times real time\r\n", read_remaining(terminal)), "the last line is complete"
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_interrupted_hunt_reports_its_failures(tmp_path: Path) -> None:
     (tmp_path / "blocks.py").write_text(BLOCKS_THIRD)
     (tmp_path / "blocks.toml").write_text(EXPLICIT.replace("broken", "blocks"))
@@ -447,7 +447,7 @@ def test_violation_is_reported_even_if_it_cannot_be_saved(tmp_path: Path, capsys
     assert "cannot create a run directory" in output.err
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_shrink_seconds_limits_shrinking_and_keeps_the_finding(tmp_path: Path) -> None:
     options = ("--mutant", "KAFKA-6082", "--jobs", 1, "--max-runs", 1, "--shrink-seconds", "0.000001")
     ran = run_kcontroller("hunt", CAMPAIGNS / "zombie.toml", *options, cwd=tmp_path)

@@ -47,7 +47,7 @@ def test_another_witness_has_another_fingerprint():
     assert fingerprint(run_with({2: "a", 10: "b"})) != fingerprint(run_with({2: "b", 10: "a"}))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_finding_is_shrunk_replayed_and_compared(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     Path("by_node.py").write_text(PLUGIN)

@@ -21,6 +21,7 @@ from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, RunSpec, 
 from kcontroller_chaos.search.worker import error_response
 from pytest_kcontroller.errors import ExitCode, KControllerError, UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -233,11 +234,11 @@ class UnprintableError(Exception):
     ("error", "code"),
     [
         (UsageError("the fault cannot be generated"), ExitCode.USAGE),
-        (SystemExit(0), ExitCode.USAGE),
-        (OSError(errno.ENOSPC, "No space left on device"), ExitCode.ENVIRONMENT),
+        exhaustive(SystemExit(0), ExitCode.USAGE),
+        exhaustive(OSError(errno.ENOSPC, "No space left on device"), ExitCode.ENVIRONMENT),
         (OSError(errno.EIO, "Input/output error"), ExitCode.ENVIRONMENT),
-        (OSError(errno.EACCES, "Permission denied"), ExitCode.INTERNAL),
-        (ZeroDivisionError("a bug"), ExitCode.INTERNAL),
+        exhaustive(OSError(errno.EACCES, "Permission denied"), ExitCode.INTERNAL),
+        exhaustive(ZeroDivisionError("a bug"), ExitCode.INTERNAL),
         (UnprintableError(), ExitCode.INTERNAL),
     ],
 )

@@ -99,7 +99,7 @@ def test_written_test_fails_in_another_project_until_the_bug_is_fixed(project: P
     assert passed.returncode == 0 and " 1 passed in " in passed.stdout, passed.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_ctrl_c_while_shrinking_keeps_the_finding(project: Path) -> None:
     """Only the shrinker's worker starts after the run directory exists. It never finishes importing the plugin."""
     block = 'if sys.argv[0].endswith("worker.py") and glob.glob("runs/*/*/verdicts.json"): threading.Event().wait()'

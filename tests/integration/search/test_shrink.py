@@ -125,7 +125,7 @@ def kcontroller_leader_selectors():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_suggested_command_has_the_options_that_the_file_lacks(tmp_path: Path) -> None:
     """A selector with options has no command-line form, so it must stay in the file."""
 
@@ -202,7 +202,7 @@ def kcontroller_invariants():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("max_runs", "runs", "expected"),
     [

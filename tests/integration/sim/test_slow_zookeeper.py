@@ -9,6 +9,7 @@ import pytest
 
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -39,7 +40,7 @@ duration_s = 5
     ("delay_ms", "states"),
     [
         (150, {"connected"}),
-        (450, {"connected", "suspended"}),  # the ping response arrives after the next ping is due
+        exhaustive(450, {"connected", "suspended"}),  # the ping response arrives after the next ping is due
         (900, {"connected", "suspended", "expired"}),  # no handshake completes within the session timeout
     ],
 )

@@ -10,6 +10,7 @@ import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.cli import main
+from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
@@ -60,7 +61,7 @@ def run(directory: Path, fault: str, *, replicas: int, log_dirs: int = 1, config
     return records
 
 
-@pytest.mark.parametrize("log_dirs", [1, 2])
+@pytest.mark.parametrize("log_dirs", [exhaustive(1), 2])
 @pytest.mark.parametrize("fault", ['kind = "disk_full"', 'kind = "disk_wipe"', 'kind = "log_dir_failure"', LOST, TORN])
 def test_three_replicas_lose_nothing(fault: str, log_dirs: int, tmp_path: Path) -> None:
     assert run(tmp_path, fault, replicas=3, log_dirs=log_dirs)["lost"] == 0
@@ -109,7 +110,7 @@ at_s = 2
 """
 
 
-@pytest.mark.parametrize("fault", ['kind = "disk_wipe"', LOST])
+@pytest.mark.parametrize("fault", ['kind = "disk_wipe"', exhaustive(LOST)])
 def test_a_controller_that_loses_its_data_restarts_after_the_failover(fault: str) -> None:
     campaign = CONTROLLER.format(fault=fault)
     for summary in InProcessExecutor().run([RunSpec(campaign=campaign, backend="sim", seed=n) for n in range(1, 7)]):

@@ -15,6 +15,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.cli import main
+from tests.tools.tiers import exhaustive_except_every
 
 pytestmark = pytest.mark.simulated
 
@@ -91,7 +92,7 @@ def run_fault(fault: type[Fault], directory: Path, *more: str) -> int:
     return main(["campaign", "run", str(file), "--backend", SIMULATED.name, "--seeds", "1", "--out", out, *more])
 
 
-@pytest.mark.parametrize("fault", SUPPORTED, ids=name_of)
+@pytest.mark.parametrize("fault", exhaustive_except_every(3, SUPPORTED), ids=name_of)
 def test_fault_is_injected_observed_and_healed(
     fault: type[Fault], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -102,7 +103,7 @@ def test_fault_is_injected_observed_and_healed(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault", SUPPORTED, ids=name_of)
+@pytest.mark.parametrize("fault", exhaustive_except_every(3, SUPPORTED), ids=name_of)
 def test_noop_fault_is_reported_as_not_observed(
     fault: type[Fault], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -16,6 +16,7 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -190,7 +191,7 @@ def test_node_without_reports_needs_each_failure_observed_first(
         assert "not injected: second (log_dir_failure): node 1 has not yet reported the log directory" in output
 
 
-@pytest.mark.parametrize("kind", ["log_dir_failure", "disk_full", "kill"])
+@pytest.mark.parametrize("kind", ["log_dir_failure", exhaustive("disk_full"), "kill"])
 @pytest.mark.parametrize("duration_s", [0.7, 4])  # healed before or after the first fault
 def test_healing_reverts_only_its_own_fault(
     kind: str, duration_s: float, tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -208,7 +209,8 @@ def test_healing_reverts_only_its_own_fault(
 
 
 @pytest.mark.parametrize(
-    "kind", ["disk_full", "disk_wipe", 'power_failure"\nmode = "torn', 'power_failure"\nmode = "lost']
+    "kind",
+    ["disk_full", exhaustive("disk_wipe"), 'power_failure"\nmode = "torn', exhaustive('power_failure"\nmode = "lost')],
 )
 def test_other_disk_faults_affect_all_directories(
     kind: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -29,7 +30,7 @@ duration_s = 300
 """
 
 
-@pytest.mark.parametrize(("mode", "delay_ms"), [("control", 70_000), ("zookeeper", 12_000)])
+@pytest.mark.parametrize(("mode", "delay_ms"), [("control", 70_000), exhaustive("zookeeper", 12_000)])
 def test_a_long_delay_is_observed(tmp_path, mode, delay_ms):
     (tmp_path / "late.toml").write_text(CAMPAIGN.format(mode=mode, delay_ms=delay_ms))
     done = run_kcontroller("campaign", "run", "late.toml", "--backend", "sim", "--seeds", "1", cwd=tmp_path)

@@ -16,6 +16,7 @@ from kcontroller_chaos.search.in_process import InProcessExecutor
 from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.sim import crash_points
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -54,7 +55,7 @@ def test_campaigns_and_the_simulator_name_the_same_points() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("second", ["kill", "pause", "restart"])
+@pytest.mark.parametrize("second", ["kill", exhaustive("pause"), exhaustive("restart")])
 @pytest.mark.parametrize(
     ("first", "phase"),
     [

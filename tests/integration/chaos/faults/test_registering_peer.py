@@ -7,6 +7,7 @@ import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.runner.run import Options, run_once
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -20,7 +21,7 @@ faults = [
 """
 
 
-@pytest.mark.parametrize("session_ms", [2000, 18_000])
+@pytest.mark.parametrize("session_ms", [2000, exhaustive(18_000)])
 @pytest.mark.parametrize("kind", ["flap", "latency", "limit_data"])
 def test_the_fault_is_observed_on_the_other_links(kind: str, session_ms: int, tmp_path: Path) -> None:
     (file := tmp_path / "c.toml").write_text(CAMPAIGN.format(kind=kind, session_ms=session_ms))

@@ -36,6 +36,7 @@ from pytest_kcontroller.controller.events.zk_partition_reassignment import ZkPar
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
 from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, Bug, admin, fault_section, skipped
+from tests.tools.tiers import exhaustive_except_every
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
@@ -133,7 +134,7 @@ def run(tmp_path: Path, actions: str, cluster: str = "") -> dict[str, InvariantE
     return violated
 
 
-@pytest.mark.parametrize("name", CASES)
+@pytest.mark.parametrize("name", exhaustive_except_every(3, CASES))
 def test_work_that_stops_after_a_failover_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
     case = CASES[name]
     assert run(tmp_path, FAILOVERS + case.actions, case.cluster) == {}

@@ -15,6 +15,7 @@ from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election
 )
 from pytest_kcontroller.controller.machines import partitions
 from tests.tools.duty_campaigns import CAMPAIGN, FAILOVERS, REBALANCE, admin, fault_section, skipped
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -68,9 +69,9 @@ def discard_first_leaders(monkeypatch):
     ("bug", "actions", "cluster", "duty"),
     [
         (trust_the_first_replica, admin("elect_preferred"), "", "preferred_elections"),
-        (trust_the_first_replica, admin("request_elect_preferred"), "", "preferred_elections"),
+        exhaustive(trust_the_first_replica, admin("request_elect_preferred"), "", "preferred_elections"),
         (keep_every_leader, "", REBALANCE % 1, "rebalances"),
-        (skipped(AutoPreferredReplicaLeaderElection), "", REBALANCE % 300, "rebalances"),
+        exhaustive(skipped(AutoPreferredReplicaLeaderElection), "", REBALANCE % 300, "rebalances"),
         (discard_first_leaders, "", "", "selected_leaders"),
     ],
     ids=["znode", "request", "periodic rebalance", "first rebalance", "first leader"],

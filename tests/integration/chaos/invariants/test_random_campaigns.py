@@ -19,6 +19,7 @@ from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from tests.tools.false_alarms import problems, run_campaign
 from tests.tools.random_campaigns import CATALOGUE, FAULTS, MAX_LAG_MS, MAX_SESSION_MS, Draft
+from tests.tools.tiers import exhaustive_except_every
 
 pytestmark = pytest.mark.simulated
 
@@ -109,7 +110,7 @@ def test_faults_are_shorter_and_longer_than_kafkas_timeouts(documents: list[dict
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(1, 7))
+@pytest.mark.parametrize("seed", exhaustive_except_every(3, range(1, 7)))
 def test_a_random_campaign_holds(seed: int, tmp_path: Path) -> None:
     summary = run_campaign(seed, tmp_path)
     assert (summary.verdict, problems(summary)) == ("held", [])

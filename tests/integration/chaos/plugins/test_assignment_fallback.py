@@ -121,6 +121,7 @@ def test_one_of_several_shards_only_notes_that_the_strategy_placed_nothing():
     assert f"note: in this shard, {PLACED_NOTHING}" in done.stdout
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("more", "status"), [("", 1), exhaustive(FITTING_TOPIC, 0)], ids=["nothing", "one topic"])
 def test_pytest_fails_a_session_in_which_the_strategy_placed_nothing(more, status):
     write_campaign(more)
@@ -131,7 +132,7 @@ def test_pytest_fails_a_session_in_which_the_strategy_placed_nothing(more, statu
     assert (PLACED_NOTHING in done.stdout) == bool(status)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_compare_leaves_out_a_run_that_the_default_strategy_placed():
     pytest.importorskip("numpy", reason="compare needs its extra")
     write_campaign(FITTING_TOPIC)

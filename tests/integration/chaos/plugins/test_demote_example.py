@@ -83,6 +83,7 @@ def test_reasons_that_did_not_occur_cause_no_warning(run, capsys):
     assert "selector demote (offline, preferred): " in line
 
 
+@pytest.mark.exhaustive
 def test_a_named_reason_that_did_not_occur_keeps_its_warning(run, capsys):
     named = "reassigned=demote:brokers=[0]"
     run(flags=["--selector", named])
@@ -97,6 +98,7 @@ def test_a_named_reason_that_did_not_occur_keeps_its_warning(run, capsys):
     assert output.count("never called") == 1
 
 
+@pytest.mark.exhaustive
 def test_pytest_shows_a_named_reason_that_did_not_occur(tmp_path):
     (tmp_path / "conftest.py").write_text(CODE)
     named = '"reassigned": {"name": "demote", "brokers": [0]}, "all"'
@@ -146,7 +148,7 @@ def test_a_replay_keeps_the_threshold(run):
     assert main(["replay", str(last_run())]) == ExitCode.UNKNOWN
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_shrunk_failure_passes_after_its_fix_whatever_the_threshold(run, tmp_path):
     run(requiring(1000), IGNORING)
     main(["shrink", str(last_run())])

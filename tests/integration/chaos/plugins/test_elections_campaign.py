@@ -6,6 +6,7 @@ from kcontroller_chaos.history import read_history
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import ExitCode
 from tests.tools.campaign_command import only_run, verdicts
+from tests.tools.tiers import exhaustive
 
 REASONS = {"offline", "preferred", "reassigned", "controlled_shutdown"}
 SIM = "--backend=sim"
@@ -22,7 +23,7 @@ def reasons_with_choice(out):
 
 
 @pytest.mark.simulated
-@pytest.mark.parametrize("selector", ["last", "highest"])
+@pytest.mark.parametrize("selector", ["last", exhaustive("highest")])
 def test_a_correct_selector_has_a_choice_for_every_reason(tmp_path, selector):
     assert run(tmp_path, selector, SIM) == ExitCode.OK
     assert reasons_with_choice(tmp_path) == REASONS
@@ -34,7 +35,7 @@ def test_a_correct_selector_has_a_choice_for_every_reason(tmp_path, selector):
 
 
 @pytest.mark.simulated
-@pytest.mark.parametrize("selector", ["first-replica", "alone"])
+@pytest.mark.parametrize("selector", ["first-replica", exhaustive("alone")])
 def test_a_broken_selector_is_violated(tmp_path, selector, capsys):
     assert run(tmp_path, selector, SIM) == ExitCode.VIOLATED
     assert "selector-results-valid: " in capsys.readouterr().out

@@ -11,6 +11,7 @@ import pytest
 from kcontroller_chaos.history.read import History, read_history
 from pytest_kcontroller.cli import main
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -68,24 +69,51 @@ HANG = """
     ("name", "steps", "part", "why"),
     [
         ("kct_inject", {"inject": "raise ValueError('wet')"}, "injected", "raised ValueError: wet (kct_inject.py:14)"),
-        ("kct_leaves", {"inject": "raise SystemExit(3)"}, "injected", "inject() raised SystemExit: 3"),
-        ("kct_own_timeout", {"inject": "raise TimeoutError"}, "injected", "inject() raised TimeoutError"),
+        exhaustive("kct_leaves", {"inject": "raise SystemExit(3)"}, "injected", "inject() raised SystemExit: 3"),
+        exhaustive("kct_own_timeout", {"inject": "raise TimeoutError"}, "injected", "inject() raised TimeoutError"),
         ("kct_cancel", {"inject": "import asyncio; raise asyncio.CancelledError"}, "injected", "raised CancelledError"),
-        ("kct_ends", {"inject": "import pytest; pytest.fail('wet')"}, "injected", "inject() raised Failed: wet"),
-        ("kct_ended", {"observe": "import asyncio; raise asyncio.CancelledError"}, "observed", "raised CancelledError"),
+        exhaustive(
+            "kct_ends", {"inject": "import pytest; pytest.fail('wet')"}, "injected", "inject() raised Failed: wet"
+        ),
+        exhaustive(
+            "kct_ended",
+            {"observe": "import asyncio; raise asyncio.CancelledError"},
+            "observed",
+            "raised CancelledError",
+        ),
         ("kct_stops", {"heal": "import asyncio; raise asyncio.CancelledError"}, "healed", "raised CancelledError"),
-        ("kct_ctrl_c", {"inject": "raise KeyboardInterrupt"}, "injected", "inject() raised KeyboardInterrupt (kct_ctrl_c"),
-        ("kct_left", {"observe": "raise GeneratorExit"}, "observed", "observe() raised GeneratorExit (kct_left.py:17)"),
+        exhaustive(
+            "kct_ctrl_c",
+            {"inject": "raise KeyboardInterrupt"},
+            "injected",
+            "inject() raised KeyboardInterrupt (kct_ctrl_c",
+        ),
+        exhaustive(
+            "kct_left",
+            {"observe": "raise GeneratorExit"},
+            "observed",
+            "observe() raised GeneratorExit (kct_left.py:17)",
+        ),
         ("kct_none", {"observe": "return None"}, "observed", "returned None, not a dict of evidence"),
-        ("kct_json", {"observe": "return {'a': object()}"}, "observed", "is not JSON serializable"),
-        ("kct_nan", {"observe": "return {'a': float('nan')}"}, "observed", "are not JSON compliant"),
+        exhaustive("kct_json", {"observe": "return {'a': object()}"}, "observed", "is not JSON serializable"),
+        exhaustive("kct_nan", {"observe": "return {'a': float('nan')}"}, "observed", "are not JSON compliant"),
         ("kct_observe", {"observe": "return 1 / 0"}, "observed", "observe() raised ZeroDivisionError"),
-        ("kct_deaf", {"observe": HANG}, "observed", "within 2 s; observe() kept running for 5 s after it was cancelled"),
-        ("kct_deaf_all", {"observe": HANG, "target": "others"}, "observed", "observe() kept running for 2.5 s after it was"),
+        exhaustive(
+            "kct_deaf",
+            {"observe": HANG},
+            "observed",
+            "within 2 s; observe() kept running for 5 s after it was cancelled",
+        ),
+        exhaustive(
+            "kct_deaf_all",
+            {"observe": HANG, "target": "others"},
+            "observed",
+            "observe() kept running for 2.5 s after it was",
+        ),
         ("kct_deaf_heal", {"heal": HANG}, "healed", "healing took longer than 20 s; heal() kept running for 5 s after"),
-        ("kct_heal", {"heal": "return {}['gone']"}, "healed", "heal() raised KeyError: 'gone'"),
+        exhaustive("kct_heal", {"heal": "return {}['gone']"}, "healed", "heal() raised KeyError: 'gone'"),
     ],
-)  # fmt: skip
+)
 def test_fault_exception_is_reported_and_other_seeds_run(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -132,7 +160,8 @@ def test_heal_that_restarts_a_process_gets_a_longer_timeout(tmp_path: Path, ends
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("broken", "step"), [("inject", "observed"), ("inject", "healed"), ("observe", "observed"), ("heal", "healed")]
+    ("broken", "step"),
+    [("inject", "observed"), exhaustive("inject", "healed"), ("observe", "observed"), exhaustive("heal", "healed")],
 )
 def test_triggers_on_a_failed_step_fail_immediately(tmp_path: Path, broken: str, step: str) -> None:
     """The failure propagates, or each fault in a chain would wait for the campaign's whole duration."""

@@ -124,7 +124,7 @@ def test_a_policy_passes_the_contract(name):
     assert main(["plugins", "check", name, *reasons, *PLUGIN]) == 0
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_the_policies_pass_the_campaign_for_plugins(project):
     chosen = [f"--selector={reason}={name}" for reason, name in SELECTORS.items()]
@@ -143,6 +143,7 @@ def test_run_selector_repeats_a_call_of_a_run(project, capsys):
     assert failure["why"] in json.loads(capsys.readouterr().out)["rejected"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 def test_reading_undeclared_log_ends_fails_a_campaign_and_its_repeated_call(project, capsys):
     assert main(["campaign", "run", "one-kill.toml", "--backend=sim", "--selector=offline=forgetful", *PLUGIN]) == 1

@@ -78,6 +78,7 @@ def check(monkeypatch, capsys):
     return run
 
 
+@pytest.mark.exhaustive
 def test_notes_precede_the_verdict(check):
     *_, unmatched, idle, verdict = check("home:rack=fra-1", "--rack-names=fra1,ams1").splitlines()
 

@@ -170,6 +170,7 @@ def test_it_holds_without_a_plugin(run):
     assert {verdicts["overall"] for verdicts in runs} == {"held"}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.simulated
 @pytest.mark.parametrize("selector", ["first", exhaustive("highest")])
 def test_its_seeds_reach_every_situation(run, selector):
@@ -191,12 +192,12 @@ def test_it_holds_with_a_selector_that_waives_the_elections_that_it_declines(run
     ("option", "seed", "evidence"),
     [
         ("--selector=preferred=restless", HEALTHY, "settled-preference"),
-        ("--selector=offline=skips-zero", OUTAGE, "unclean-election"),
-        ("--selector=offline=ignores-epochs", OUTAGE, "an older log"),
-        ("--selector=offline=needs-racks", HEALTHY, "TypeError"),
+        exhaustive("--selector=offline=skips-zero", OUTAGE, "unclean-election"),
+        exhaustive("--selector=offline=ignores-epochs", OUTAGE, "an older log"),
+        exhaustive("--selector=offline=needs-racks", HEALTHY, "TypeError"),
         ("--assignment=lopsided", PLACEMENT, "spread"),
-        ("--selector=offline=compares-text", OUTAGE, "TypeError"),
-        ("--assignment=sorts-racks", "19", "TypeError"),
+        exhaustive("--selector=offline=compares-text", OUTAGE, "TypeError"),
+        exhaustive("--assignment=sorts-racks", "19", "TypeError"),
     ],
 )
 def test_it_finds_a_bug_that_needs_a_rare_input(run, option, seed, evidence):

@@ -44,6 +44,7 @@ def project(tmp_path, monkeypatch):
     sys.modules.pop(MODULE, None)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("name", "status", "verdict"), [("forgets", 4, "unknown"), exhaustive("refuses", 0, "held")])
 def test_scenarios_without_a_placement(capsys, name, status, verdict):
     assert main(["plugins", "check", name, "--plugin", MODULE, "--scenarios"]) == status

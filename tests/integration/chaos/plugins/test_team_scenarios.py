@@ -82,7 +82,7 @@ def run_test(source):
     test()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_bug_about_a_named_broker_is_found_beside_waived_rules(capsys):
     options = ["--plugin", MODULE, "--scenarios", "--waive=spread,rejections,racks", "--rack-names=x,y", "--json"]
 
@@ -124,7 +124,7 @@ def test_the_plain_campaign_names_the_options_that_it_does_not_try(capsys):
     assert "match no broker, rack or topic: 1007\n" in output
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_slow_batch_hides_no_other_breach():
     layout = Layout((7, 8), {"orders": ((7, 8),) * 400})
 
@@ -136,6 +136,7 @@ def test_a_slow_batch_hides_no_other_breach():
         run_test("\n".join(regression_test(problems["own-rule"], "sleepy", [MODULE])))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("selector", "calls"), [("preferred", 6), ("correct", 10)])
 def test_a_selector_that_defines_the_preferred_leader_is_timed_with_every_partition(selector, calls):
     layout = Layout((7, 8), {"orders": ((7, 8),) * 6 + ((8, 7),) * 4})

@@ -12,6 +12,7 @@ from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -117,7 +118,7 @@ def test_triggered_optional_fault_does_not_wait(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("first", [KILL, EXPIRY], ids=["kill", "expiry"])
+@pytest.mark.parametrize("first", [KILL, exhaustive(EXPIRY)], ids=["kill", "expiry"])
 @pytest.mark.parametrize("lasts", ["duration_s = 0.01", ""])
 def test_required_fault_waits_for_its_predecessors(tmp_path: Path, first: str, lasts: str) -> None:
     """Observing the first fault takes a session timeout, and the jitter is longer than each fault."""
@@ -219,7 +220,12 @@ LATE = [table("kill", KILL, 1, 0.2, duration_s=0.2), table("next", LATENCY, 1, 0
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "first",
-    [[holding("a", 1)], [holding("a", 1), NO_OP_ACTION], [holding("a", 1, if_possible=True)], [*LATE, holding("a", 1)]],
+    [
+        [holding("a", 1)],
+        exhaustive([holding("a", 1), NO_OP_ACTION]),
+        exhaustive([holding("a", 1, if_possible=True)]),
+        exhaustive([*LATE, holding("a", 1)]),
+    ],
     ids=["plain", "after a no-op action", "optional", "late"],
 )
 @pytest.mark.parametrize("lasts", [{}, {"duration_s": 4}], ids=str)

@@ -4,7 +4,7 @@ import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller import cli
-from tests.tools.tiers import exhaustive_except
+from tests.tools.tiers import exhaustive, exhaustive_except
 
 pytestmark = [pytest.mark.simulated, pytest.mark.slow]
 
@@ -46,7 +46,7 @@ faults = [{ kind = "partition", mode = "all", target = "rack:%s", at_s = 0, dura
 """
 
 
-@pytest.mark.parametrize(("replicas", "rack"), [([2, 4, 0], "b"), ([4, 2, 0], "c")])
+@pytest.mark.parametrize(("replicas", "rack"), [([2, 4, 0], "b"), exhaustive([4, 2, 0], "c")])
 def test_the_outage_of_an_isolated_rack_does_not_depend_on_its_broker_ids(replicas, rack):
     (run,) = InProcessExecutor().run([RunSpec(campaign=RACKS % (replicas, rack), backend="sim", keep=False)])
     assert run.details["figures"]["longest_outage_s"] == pytest.approx(60, abs=3)

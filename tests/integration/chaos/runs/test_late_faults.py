@@ -65,9 +65,9 @@ SECOND = fault("second", "node:2", at_s=9, duration_s=1)
     ("keys", "distance_s"),
     [
         ({"duration_s": 4}, 4),
-        ({"duration_s": 8}, 0),
+        exhaustive({"duration_s": 8}, 0),
         ({"duration_s": 4, "if_possible": True}, 4),
-        ({"kind": "bounce"}, 8),
+        exhaustive({"kind": "bounce"}, 8),
         ({"kind": "session_expiry", "mode": "natural", "duration_s": 4}, 4),
     ],
 )
@@ -212,7 +212,7 @@ def test_the_clients_of_a_gate_outlast_a_late_fault(tmp_path):
     assert ended["t_us"] - healed["t_us"] > (7 - JITTER_S) * 1e6
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("seed", [1, exhaustive(2), exhaustive(3)])
 def test_the_generated_faults_of_a_gate_do_not_overlap(seed):
     spec = spec_of(table("[generator]", faults=["kill", "pause"], lasting_s=[1, 3]), GATE, duration_s=40)
@@ -223,7 +223,7 @@ def test_the_generated_faults_of_a_gate_do_not_overlap(seed):
     assert all(earlier[1] <= later[0] for earlier, later in pairwise(ran))
 
 
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", [1, exhaustive(2), exhaustive(3)])
 def test_a_listed_fault_waits_for_generated_ones(seed):
     listed = fault("listed", "leader-of:orders-0", kind="pause", at_s=7, duration_s=2)
     spec = spec_of(listed, table("[generator]", faults=["kill", "pause"], targets=["leader"]), duration_s=14)

@@ -173,6 +173,7 @@ def test_a_replay_keeps_the_moment(tmp_path):
     assert replay.details["faults"] == first.details["faults"]
 
 
+@pytest.mark.exhaustive
 def test_a_shrunk_gate_and_its_test_keep_the_moment_and_the_timeouts(tmp_path):
     gate = GATE.replace("cluster = { session_timeout_ms = 1000 }", "")
     found = run(gate + '[[faults]]\nkind = "pause"\ntarget = "node:0"\nat_s = 1\nduration_s = 35', 1, tmp_path)

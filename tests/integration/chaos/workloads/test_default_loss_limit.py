@@ -135,7 +135,7 @@ def test_an_unexplained_loss_violates_only_its_own_invariant():
     assert LIMIT not in summary.violated
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("stated", "applies"), [("", False), (limit(0), True)])
 def test_compare_and_a_hunt_for_plugins_apply_only_a_stated_limit(stated, applies, tmp_path):
     spec = spec_of(WIPE + stated, out=tmp_path)

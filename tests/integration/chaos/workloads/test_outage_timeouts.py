@@ -208,7 +208,7 @@ def run_failover(*tables, **limits):
     return summary
 
 
-@pytest.mark.parametrize(("paused", "outage_s"), [([3], 1), ([2, 3], 3)])
+@pytest.mark.parametrize(("paused", "outage_s"), [([3], 1), exhaustive([2, 3], 3)])
 def test_a_silent_bystander_costs_a_second_and_the_next_one_two(paused, outage_s):
     pauses = [fault("pause", target=f"node:{node}", at_s=0, duration_s=8) for node in paused]
     stop = fault("graceful_stop", at_s=3, duration_s=4)
