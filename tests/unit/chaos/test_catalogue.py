@@ -23,6 +23,7 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import campaign_reference
+from tests.tools.tiers import exhaustive
 
 SMOKE = Path(__file__).parents[3] / "chaos/campaigns/smoke.toml"
 Write = Callable[[str], str]
@@ -259,7 +260,17 @@ def test_invalid_invariant_error_names_the_plugin(write: Write, old: str, new: s
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("command", ["faults", "invariants", "selectors", "assignments", "mutants", "campaign plan"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "faults",
+        exhaustive("invariants"),
+        exhaustive("selectors"),
+        exhaustive("assignments"),
+        exhaustive("mutants"),
+        "campaign plan",
+    ],
+)
 @pytest.mark.parametrize(
     ("text", "problem"),
     [

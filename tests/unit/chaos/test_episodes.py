@@ -14,6 +14,7 @@ from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.catalogue.placement import DATA_POINTS
 from pytest_kcontroller.errors import UsageError
+from tests.tools.tiers import exhaustive_except_every
 
 CLUSTER = """\
 campaign = { name = "x", duration_s = 20 }
@@ -100,7 +101,7 @@ def test_rejects_invalid_keys(tmp_path: Path, keys: str, error: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("point", DATA_POINTS)
+@pytest.mark.parametrize("point", exhaustive_except_every(3, DATA_POINTS))
 def test_required_kill_reaches_a_crash_point_of_the_data_plane(tmp_path: Path, point: str) -> None:
     """Node 1 has a tail that node 2 lacks when node 2 takes over. It truncates the tail, and rejoins the ISR."""
     faults = f"""\

@@ -33,6 +33,7 @@ from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.network import SimNetwork
 from pytest_kcontroller.wire.messages import APIS
 from pytest_kcontroller.wire.server import Service, serve
+from tests.tools.tiers import exhaustive_except_every
 
 BUILTIN = [fault_class for kind in load_catalogue(installed=False).kinds.values() for fault_class in kind.classes]
 LIKE_CONTROL = ("data", "client")
@@ -191,7 +192,7 @@ def extremes(fault_class: type[Fault]) -> Iterator[Fault]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
+@pytest.mark.parametrize("fault_class", exhaustive_except_every(3, LINKS), ids=name_of)
 def test_extreme_parameters_are_observed(fault_class: type[Fault]) -> None:
     faults = list(extremes(fault_class))
     assert faults
@@ -202,7 +203,7 @@ def test_extreme_parameters_are_observed(fault_class: type[Fault]) -> None:
             pytest.fail(f"not seen: {fault}")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
 @settings(max_examples=25, deadline=None)
 @given(data=st.data())
@@ -218,7 +219,7 @@ def test_any_valid_parameters_are_observed(fault_class: type[Fault], data: st.Da
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
+@pytest.mark.parametrize("fault_class", exhaustive_except_every(5, LINKS), ids=name_of)
 def test_generated_parameters_are_observed(fault_class: type[Fault]) -> None:
     for seed in range(40):
         fault = fault_class.generate_random(Random(seed))

@@ -43,7 +43,7 @@ def kcontroller_mutants():
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_mutant_that_raises_is_found_with_a_warning(tmp_path, capsys, monkeypatch) -> None:
     (tmp_path / "typo_mutant.py").write_text(TYPO)
     monkeypatch.syspath_prepend(tmp_path)

@@ -67,7 +67,7 @@ def test_a_broken_rule_exits_with_1(capsys: pytest.CaptureFixture[str]) -> None:
     assert "partition_view(replicas=[0], isr=[0], leader=-1, reason='offline')" in output
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("option", ["--rack-names=a,b,c", exhaustive("--racks=spread")])
 def test_a_strategy_can_be_required_to_use_racks(option: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*CHECK, "blind", option, "--balanced"]) == 1
@@ -100,7 +100,7 @@ def test_rejects_invalid_arguments(arguments: list[str], message: str, capsys: p
     assert message in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_lenient_check_with_ranges_of_brokers(capsys: pytest.CaptureFixture[str]) -> None:
     assert main([*CHECK, "mine", "--reason", "offline", "--brokers", "1001-1003,1007", "--no-strict-policies"]) == 0
     output = capsys.readouterr().out

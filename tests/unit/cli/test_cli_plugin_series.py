@@ -50,12 +50,14 @@ def test_prints_the_table_and_the_note(check):
     assert "note: skewed placement: in the large topic, broker 0 has 72 of 72 leaders" in output
 
 
+@pytest.mark.exhaustive
 def test_the_json_has_the_figures(check):
     document = json.loads(check(SKEWED, "--json"))
     validate(document, SCHEMA)
     assert document["series"]["strategy"]["most_leaders"] >= 144 > document["series"]["kafka"]["most_leaders"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("result", "problem"),
     [

@@ -118,7 +118,7 @@ def count_elections(layout, racks, rank):
     ("selector", "rank", "always_agrees"),
     [
         ("demote-even", lambda broker, leaders: broker % 2 == 0, True),
-        ("fewest-leaders", lambda broker, leaders: leaders[broker], False),
+        exhaustive("fewest-leaders", lambda broker, leaders: leaders[broker], False),
     ],
     ids=["demote", "fewest-leaders"],
 )
@@ -142,7 +142,7 @@ def test_the_counts_are_right_in_random_layouts(capsys, selector, rank, always_a
     assert (differing.total() == 0) == always_agrees
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("selector", [exhaustive("demote-even"), "same-rack", exhaustive("highest")])
 def test_planning_a_result_again_changes_nothing(capsys, selector):
     changed = 0

@@ -16,6 +16,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, compare
 from pytest_kcontroller.cli import main
 from tests.tools.campaign_texts import HOLDS, SIM, shrunk_text
 from tests.tools.programs import run_pytest
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.simulated
 
@@ -206,7 +207,9 @@ def test_an_unknown_name_cannot_be_accepted(command):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("options", "expected"), [([], 1), (["-n2"], 1), (["-k", "seed-1"], 0), (["elects.toml"], 0)])
+@pytest.mark.parametrize(
+    ("options", "expected"), [([], 1), exhaustive(["-n2"], 1), (["-k", "seed-1"], 0), exhaustive(["elects.toml"], 0)]
+)
 def test_a_pytest_session_fails_likewise(tmp_path, options, expected):
     (tmp_path / "idle.toml").write_text(IDLE_SELECTOR)
     (tmp_path / "elects.toml").write_text(ELECTS)

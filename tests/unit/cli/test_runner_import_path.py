@@ -10,11 +10,12 @@ import pytest
 from pytest_kcontroller.cli.container import import_path
 from pytest_kcontroller.cli.container.entry import PATH_FILE
 from tests.tools.runner_projects import PROJECT, append
+from tests.tools.tiers import exhaustive
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("editable", [True, False])
+@pytest.mark.parametrize("editable", [True, exhaustive(False)])
 def test_the_copy_replaces_the_project_and_nothing_else(tmp_path, editable):
     copy = tmp_path / "copy"
     venv.create(tmp_path / "venv", symlinks=True)

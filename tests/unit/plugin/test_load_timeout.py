@@ -11,7 +11,7 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.runtime import loading
-from tests.tools.tiers import exhaustive
+from tests.tools.tiers import exhaustive, exhaustive_except_every
 
 PLUGIN = """\
 import signal, threading
@@ -106,7 +106,7 @@ def test_hanging_step_times_out(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("step", STEPS)
+@pytest.mark.parametrize("step", exhaustive_except_every(3, STEPS))
 def test_ctrl_c_is_not_blamed_on_the_plugin(plan: Plan, step: str) -> None:
     assert plan(step, "signal.raise_signal(signal.SIGINT)") == 130
 

@@ -17,6 +17,7 @@ from kcontroller_plugins.assignments.fewest_moves import FewestMovesStrategy
 from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
 from pytest_kcontroller.plugin.rebalancing import Sizes, StrategyFailedError, Topics, rebalance
 from pytest_kcontroller.testing.builders import assignment_request, seeded_draw
+from tests.tools.tiers import exhaustive
 
 
 def place(
@@ -92,7 +93,7 @@ def even_cluster(*, one_topic: bool, racks: Sequence[str] = ()) -> Topics:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("one_topic", [True, False])
+@pytest.mark.parametrize("one_topic", [True, exhaustive(False)])
 @pytest.mark.parametrize(
     ("brokers", "racks", "moved"),
     [

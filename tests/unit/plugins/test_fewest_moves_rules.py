@@ -69,6 +69,7 @@ class Plan:
         return [leader]
 
 
+@pytest.mark.exhaustive
 def test_a_drained_replica_is_in_the_least_used_rack_on_the_least_loaded_broker():
     for plan in map(Plan, SEEDS):
         for number, source, target in plan.further_moves():
@@ -78,6 +79,7 @@ def test_a_drained_replica_is_in_the_least_used_rack_on_the_least_loaded_broker(
                 assert chosen <= other, plan
 
 
+@pytest.mark.exhaustive
 def test_only_racks_keep_a_filled_broker_below_its_share():
     for plan in map(Plan, SEEDS):
         for number, source, target in plan.further_moves():

@@ -103,7 +103,7 @@ def differences_from_kafka(seeds):
     return differences
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_no_figure_is_more_than_one_worse_than_kafkas():
     for figure, differences in differences_from_kafka(range(200)).items():
         assert max(differences) <= 1, figure

@@ -186,7 +186,7 @@ def test_rebalance_counts_an_excluded_broker_as_drained(tmp_path, capsys):
     assert result["after"]["partitions_sharing_a_rack"] == 0
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_cordon_passes_the_contract_and_the_scenarios(tmp_path, monkeypatch, pytestconfig):
     monkeypatch.syspath_prepend(pytestconfig.rootpath)  # the workers import this module
     monkeypatch.chdir(tmp_path)

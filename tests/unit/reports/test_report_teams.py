@@ -36,13 +36,13 @@ def test_no_statement_is_false_and_most_ranges_are_certain():
     assert counts["upgrades noticed"] > 20
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("depth", [1, 3])
 def test_no_statement_is_false_in_a_shallow_clone(depth):
     assert audit_teams(range(15), depth=depth)[0] == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_audit_rejects_a_history_without_sites_and_edits():
     def without_sites_and_edits(groups, revisions):
         return history_by_site([replace(group, sites=(), invocation=None) for group in groups], revisions)

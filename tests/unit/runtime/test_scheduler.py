@@ -25,6 +25,7 @@ from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import MAX_UNWIND_STEPS, Scheduler, SimLoop, StuckError
 from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.tiers import exhaustive
 
 SECOND = 1_000_000
 
@@ -472,7 +473,9 @@ def test_the_same_run_twice_is_the_same_history() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed,malloc", [("0", "default"), ("1", "default"), ("0", "malloc"), ("1", "malloc")])
+@pytest.mark.parametrize(
+    "seed,malloc", [("0", "default"), exhaustive("1", "default"), exhaustive("0", "malloc"), exhaustive("1", "malloc")]
+)
 def test_the_history_is_the_same_in_other_processes(seed: str, malloc: str) -> None:
     program = f"import runpy; print(runpy.run_path({str(Path(__file__))!r})['crowded_history']())"
     environment = {**os.environ, "PYTHONHASHSEED": seed, "PYTHONMALLOC": malloc}

@@ -12,6 +12,7 @@ from scipy import stats
 from kcontroller_chaos.comparison import statistics, wording
 from kcontroller_chaos.comparison.result import FigureComparison
 from kcontroller_chaos.evaluation.figures import FIGURES, Figure
+from tests.tools.tiers import exhaustive_except_every
 
 NOISE: dict[str, Callable[[np.random.Generator, tuple[int, ...]], Any]] = {
     "normal": lambda rng, shape: rng.normal(size=shape),
@@ -42,7 +43,7 @@ def test_false_positive_rate_over_all_figures(noise: str, monkeypatch: pytest.Mo
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("noise", NOISE)
+@pytest.mark.parametrize("noise", exhaustive_except_every(4, NOISE))
 def test_the_interval_excludes_zero_exactly_if_scipy_rejects(noise: str) -> None:
     rejected = []
     for a, b in NOISE[noise](np.random.default_rng(2), (40, 2, 9)).astype(float):

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from tests.tools.tiers import exhaustive_except_every
 from tests.tools.zookeeper_storm import storm
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(1, 16), 33])
+@pytest.mark.parametrize("seed", exhaustive_except_every(5, [*range(1, 16), 33]))
 def test_properties_hold_after_a_storm(seed: int) -> None:
     server, clients = storm(seed)
     txns = [txn for _, txn in server.txns]

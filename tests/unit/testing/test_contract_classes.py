@@ -68,7 +68,7 @@ def test_each_rule_is_a_test_and_the_project_stays_clean(mode: str, tmp_path: Pa
     assert [path.name for path in tmp_path.iterdir()] == ["checks"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_test_module_can_import_helpers_that_are_not_on_the_path(tmp_path: Path) -> None:
     (tmp_path / "checks/tools").mkdir(parents=True)
     (tmp_path / "checks/conftest.py").write_text("")

@@ -15,6 +15,7 @@ from pytest_kcontroller.testing.rules import sampled_cases
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 from tests.tools.planned_layouts import without_racks
+from tests.tools.tiers import exhaustive
 from tests.unit.testing import input_features
 from tests.unit.testing.input_features import LOG, Planner, Selector, Strategy, features
 
@@ -76,7 +77,7 @@ def test_the_contracts_have_the_features_of_a_hunt():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("strategy", [Strategy, Planner])
+@pytest.mark.parametrize("strategy", [Strategy, exhaustive(Planner)])
 def test_the_contract_has_the_features_of_rebalance(strategy):
     partitions = [
         {"topic": topic, "partition": number, "replicas": replicas}

@@ -77,6 +77,7 @@ def test_selectors(tmp_path):
     assert "TestNoted::test_rule[unclean-election]: unclean-election: no leader is elected" in note
 
 
+@pytest.mark.exhaustive
 def test_strategies(tmp_path):
     (tmp_path / "test_mine.py").write_text(STRATEGIES)
     output = run_pytest("-v", "-rs", cwd=tmp_path).stdout

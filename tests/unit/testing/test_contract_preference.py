@@ -6,6 +6,7 @@ import pytest
 
 from pytest_kcontroller.model.election import LeaderChoice
 from pytest_kcontroller.testing.selector_rules import SelectorRules
+from tests.tools.tiers import exhaustive
 
 
 def keep_the_leader(view, eligible):
@@ -55,9 +56,9 @@ def broken_rules(choose, defines):
     ("choose", "with_attribute", "without"),
     [
         (keep_the_leader, set(), {"preferred-election"}),
-        (decline, {"preferred-election"}, {"preferred-election"}),
+        exhaustive(decline, {"preferred-election"}, {"preferred-election"}),
         (fewest_leaders, {"stable-preference"}, set()),
-        (unsafe_while_the_first_leads, {"safety", "stable-preference"}, set()),
+        exhaustive(unsafe_while_the_first_leads, {"safety", "stable-preference"}, set()),
         (fewest_other_leaders, set(), set()),
     ],
 )

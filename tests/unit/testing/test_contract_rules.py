@@ -30,7 +30,7 @@ from pytest_kcontroller.testing.rules import Outcome, sampled_cases
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
 from pytest_kcontroller.testing.worker import _Checker
-from tests.tools.tiers import exhaustive_except
+from tests.tools.tiers import exhaustive_except, exhaustive_except_every
 
 OFFLINE = SelectorRules((ElectionReason.OFFLINE,))
 INSTANCES = itertools.count()
@@ -372,7 +372,9 @@ def test_a_faulty_plugin_breaks_only_its_rule(plugin: type) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("plugin", [plugin for plugin in FAULTY if plugin not in NEED_A_WORKER])
+@pytest.mark.parametrize(
+    "plugin", exhaustive_except_every(2, [plugin for plugin in FAULTY if plugin not in NEED_A_WORKER])
+)
 def test_an_input_of_the_contract_exposes_a_faulty_plugin(plugin: type, tmp_path) -> None:
     """Stops at the first such input, which costs a fraction of a whole contract."""
     rules = rules_for(plugin)

@@ -15,6 +15,7 @@ from pytest_kcontroller.testing.rules import Outcome
 from pytest_kcontroller.testing.series import series_cluster
 from pytest_kcontroller.testing.series_effect import Figures, measure_series
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
+from tests.tools.tiers import exhaustive
 
 
 class Equal(RankingStrategy):
@@ -75,7 +76,9 @@ FAIR = [builtin_strategy("rack-aware"), builtin_strategy("striped"), Equal(), Co
 
 @pytest.mark.slow
 @pytest.mark.parametrize("strategy", FAIR, ids=lambda strategy: type(strategy).__name__)
-@pytest.mark.parametrize(("brokers", "racks"), [(3, 3), (5, 2), (5, 3), (6, 3), (7, 3)])
+@pytest.mark.parametrize(
+    ("brokers", "racks"), [exhaustive(3, 3), exhaustive(5, 2), (5, 3), exhaustive(6, 3), exhaustive(7, 3)]
+)
 def test_exclusions_and_uneven_racks_are_no_skew(strategy, brokers, racks):
     assert measure(strategy, shape(brokers, racks))[1] == ()
 

@@ -23,6 +23,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.errors import UsageError
 from tests.tools.histories.cluster_zxids import ended, engine, made, write
 from tests.tools.stored_runs import RUNS
+from tests.tools.tiers import exhaustive_except_every
 
 TOPIC, MARKER = "/brokers/topics/t", "/admin/delete_topics/t"
 RECORD_FIGURES = {"records_acknowledged", "records_lost", "offsets_rewritten", "client_unavailable_s"}
@@ -179,7 +180,7 @@ def test_runs_that_measure_nothing():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("stored", RUNS, ids=lambda path: path.name)
+@pytest.mark.parametrize("stored", exhaustive_except_every(4, RUNS), ids=lambda path: path.name)
 def test_checking_a_stored_run_again_measures_it(stored, tmp_path):
     run = Path(shutil.copytree(stored, tmp_path / "run"))
     if json.loads((run / "run.json").read_text())["schema"] < 3:
