@@ -142,6 +142,7 @@ def incomplete(tmp_path):
     return root, create_environment(tmp_path / "venv") | {"PYTHONPATH": str(wheel)}
 
 
+@pytest.mark.exhaustive
 def test_only_a_command_that_would_lose_tests_or_invariants_stops(incomplete):
     root, env = incomplete
     commands = [BAD_CAMPAIGN, "kcontroller campaign plan bad.toml", "pytest", "pytest tests -k good -rN"]
@@ -166,6 +167,7 @@ def test_an_option_accepts_both_differences(incomplete):
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.exhaustive
 def test_a_mapped_name_comes_from_the_bases_index_and_no_password_stays(tmp_path, monkeypatch):
     wheel = write_wheel(tmp_path / "base/index/supplied", "supplied", {"supplied.py": ""})
     append(wheel.with_name("index.html"), f'<a href="{wheel.name}">wheel</a>')
@@ -191,6 +193,7 @@ def test_a_mapped_name_comes_from_the_bases_index_and_no_password_stays(tmp_path
     assert "s3cret" not in f"{layers} {done.stdout}"
 
 
+@pytest.mark.exhaustive
 def test_constraints_apply_to_every_layer_and_add_no_package(tmp_path):
     names = ["earlier", "listed", "declared", "mapped", "unused"]
     for name in names:
