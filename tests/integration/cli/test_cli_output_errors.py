@@ -63,7 +63,7 @@ def test_lost_listing_is_an_error(command):
         assert kcontroller(command) == 6
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("file", ["schedule", exhaustive("operations")])
 def test_hunt_keeps_its_finding_if_the_rerun_cannot_write(file, monkeypatch, capsys):
     create = RunDirectory.create
@@ -82,7 +82,7 @@ def test_hunt_keeps_its_finding_if_the_rerun_cannot_write(file, monkeypatch, cap
     assert "cannot write" in output.err
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(("campaign", "status"), [(BUG, 1), exhaustive("builtin:smoke", 6)])
 def test_unwritten_comparison_replaces_only_success(campaign, status, capsys):
     Path("comparison.json.part").symlink_to(FULL)
@@ -103,7 +103,7 @@ def test_unfinished_conform_keeps_only_a_difference(options, status, monkeypatch
     assert "cannot be written" in capsys.readouterr().err
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_shrink_writes_its_files_without_a_run_directory(capsys):
     assert kcontroller(f"campaign run {BUG} --backend sim --seeds 1") == 1
     (run,) = Path("runs").glob("*/*")

@@ -37,6 +37,7 @@ def test_a_stored_campaign_loads_although_it_is_rejected_as_new_input(tmp_path, 
     assert StoredRun.load(path).spec.schedule == StoredRun.load(LEGACY).spec.schedule
 
 
+@pytest.mark.exhaustive
 def test_a_run_above_the_limits_is_replayed_and_shrunk(tmp_path, monkeypatch):
     monkeypatch.setattr("kcontroller_chaos.campaign.checks.MAX_GENERATED", 1)
     monkeypatch.setattr("kcontroller_chaos.campaign.tables.MAX_ENTRIES", 1)

@@ -88,7 +88,7 @@ def test_the_files_of_an_earlier_release_repeat_its_transactions():
         assert transactions(directory_of(spec)) == transactions(Path("run"))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_files_of_a_concurrent_run_repeat_its_transactions():
     directory = directory_of(replace(StoredRun.load("run").spec, schedule=None))
     assert transactions(directory) != transactions(Path("run"))

@@ -69,7 +69,7 @@ def test_the_marker_runs_a_builtin_campaign(project: pytest.Pytester) -> None:
     assert len(list(project.path.glob("runs/*/builtin/zombie-seed-1/**/run.json"))) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "arguments",
     [

@@ -155,7 +155,7 @@ def test_an_unsafe_variant_is_never_simply_better(balanced: Comparison) -> None:
     assert (unsafe.exit_code, unsafe.pairs) == (1, 9)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("more", [exhaustive(()), ("--b", "config.num.partitions=2")], ids=["selector", "and config"])
 def test_a_violation_is_shown_with_a_command_that_reproduces_it(more: tuple[str, ...], project: Path) -> None:
     ran = run_kcontroller("compare", "c.toml", "--b", "selectors.offline=noop", *more, "--seeds", "1,2", cwd=project)

@@ -67,6 +67,7 @@ def compare(strategy: str, project: Path) -> tuple[dict[str, Any], str]:
     return {figure["name"]: figure for figure in document["comparison"]["figures"]}, ran.stderr
 
 
+@pytest.mark.exhaustive
 def test_a_strategy_that_ends_with_one_busy_broker_loses(tmp_path: Path) -> None:
     figures, output = compare("emptiest", tmp_path)
     assert (figures["leader_imbalance"]["better"], figures["leader_imbalance"]["withheld"]) == (None, "ends worse")

@@ -69,7 +69,7 @@ def test_a_run_records_and_replays_its_strategy(
     assert stored.reproduced_by(replayed) and not stored.first_difference(replayed)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_shrinking_keeps_the_former_default(tmp_path: Path) -> None:
     """Earlier releases recorded `striped` for a campaign that chose no strategy."""
     directory = run(tmp_path, "striped").directory

@@ -115,6 +115,7 @@ class Excusing(Recording):
                 yield from super().run([spec])
 
 
+@pytest.mark.exhaustive
 def test_result_that_a_whole_run_refutes_is_shrunk_again(stored: StoredRun) -> None:
     shrink = minimized(stored, Excusing())
     assert [action.id for action in shrink.actions] == ["cause"]

@@ -351,7 +351,7 @@ def test_hunt_without_a_finished_run_exits_5(tmp_path: Path) -> None:
     assert "no run finished within 0 s" in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_hunt_stops_at_the_largest_seed(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--from-seed", MAX_SEED - 1, "--max-runs", 5)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -393,7 +393,7 @@ def test_no_worker_outlives_a_killed_hunt(
     assert not alive
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("number", [signal.SIGINT, exhaustive(signal.SIGTERM)])
 def test_signal_stops_the_hunt_and_prints_totals(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int], number: signal.Signals
@@ -436,7 +436,7 @@ def read_remaining(terminal: int) -> str:
     return output.decode()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_violation_is_reported_even_if_it_cannot_be_saved(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "runs").write_text("no folder")
     zombie = str(CAMPAIGNS / "zombie.toml")

@@ -158,7 +158,7 @@ def test_worker_is_reused_until_the_environment_changes(monkeypatch: pytest.Monk
     assert str(os.getpid()) != first[0] == second[0] != third[0]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_worker_skips_a_breakpoint_and_marks_omitted_output() -> None:
     with LocalExecutor() as executor:
         (run,) = executor.run([replace(PROBE, env={"PROBE": "debug"})])
@@ -177,7 +177,7 @@ def test_crash_stops_new_runs_and_is_raised_after_active_ones() -> None:
     assert 2 in finished
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_timeout_and_close_abandon_runs_and_read_specs_lazily() -> None:
     submitted: list[int] = []
 

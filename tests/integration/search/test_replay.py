@@ -101,7 +101,7 @@ def test_rejects_what_cannot_be_replayed(tmp_path: Path, prepare: str, arguments
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_campaign_with_crash_points_replays_in_simulation(tmp_path: Path) -> None:
     done = kcontroller("replay", CAMPAIGNS / "explore.toml", "--seed", 3, cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr

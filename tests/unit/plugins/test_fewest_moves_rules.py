@@ -97,6 +97,7 @@ def test_no_move_costs_a_partition_a_rack():
             assert plan.count_racks(replicas) >= possible, plan
 
 
+@pytest.mark.exhaustive
 def test_no_allowed_choice_of_leaders_is_more_even():
     def imbalance(leaders):
         return sum(count**2 for count in Counter(leaders).values())

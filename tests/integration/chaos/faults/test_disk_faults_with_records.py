@@ -77,8 +77,8 @@ def test_a_single_replica_loses_unflushed_records_in_a_power_failure(fault: str,
     ("fault", "config"),
     [
         ('kind = "kill"', ""),
-        ('kind = "disk_full"', ""),
-        ('kind = "log_dir_failure"', ""),
+        exhaustive('kind = "disk_full"', ""),
+        exhaustive('kind = "log_dir_failure"', ""),
         (TORN, '"flush.messages" = 1'),
     ],
 )

@@ -147,7 +147,7 @@ def test_every_excused_loss_was_destroyed_by_a_fault(tmp_path: Path, destroyed: 
     assert {topic for topic, _, _ in counts} == TOPICS
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_power_failures_hide_no_bug_that_loses_flushed_records(tmp_path: Path, destroyed: set[Stored]) -> None:
     """Only with `flush.messages` = 1 can the checker know exactly which records a power failure destroys."""
     counts, campaign = Counter[tuple[str, str, bool]](), CAMPAIGN.replace('"disk_wipe", ', "")

@@ -112,6 +112,7 @@ def test_a_command_in_which_the_strategy_placed_nothing_is_unknown(command, monk
         assert f"failed:** {PLACED_NOTHING}" in Path("summary.md").read_text()
 
 
+@pytest.mark.exhaustive
 def test_one_of_several_shards_only_notes_that_the_strategy_placed_nothing():
     write_campaign()
 

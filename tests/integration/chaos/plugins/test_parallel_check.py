@@ -107,6 +107,7 @@ def test_a_plugin_that_does_not_return_stops_the_check_early(check, name, rule, 
     assert kept == list(Path("runs").glob("plugins/*"))
 
 
+@pytest.mark.exhaustive
 def test_ctrl_c_leaves_no_process_and_no_directory(tmp_path):
     temporary = tmp_path / "temporary"
     temporary.mkdir()

@@ -56,6 +56,7 @@ def test_scenarios_without_a_placement(capsys, name, status, verdict):
     assert (ONLY_NONE in output) == ("--rack-names" in output) == (verdict == "unknown")
 
 
+@pytest.mark.exhaustive
 def test_a_campaign_holds_with_a_note(capsys):
     options = ["--backend=sim", "--seeds=19", "--plugin", MODULE, "--assignment=forgets"]
 

@@ -113,7 +113,7 @@ def test_scenarios_that_hold_leave_an_existing_directory(tmp_path):
     assert list((tmp_path / "mine").iterdir()) == []
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_plain_campaign_names_the_options_that_it_does_not_try(capsys):
     options = ["--backend=sim", "--seeds=19", "--plugin", MODULE, "--assignment=cordon:brokers=[10,1007]"]
 

@@ -46,6 +46,7 @@ def test_unclean_election_trades_records_for_availability(unclean: dict[str, Any
     assert unclean["client_unavailable_s"] + 5 < clean["client_unavailable_s"]
 
 
+@pytest.mark.exhaustive
 def test_longest_log_loses_fewer_records_in_the_same_time(unclean: dict[str, Any]) -> None:
     longest = figures(CAMPAIGN, LONGEST)
     assert 0 < longest["records_lost"] < unclean["records_lost"]

@@ -12,6 +12,7 @@ import pytest
 
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.utils.text import MAX_LENGTH
+from tests.tools.tiers import exhaustive
 
 pytestmark = [pytest.mark.slow, pytest.mark.simulated]
 
@@ -33,7 +34,7 @@ def run_campaign(tmp_path: Path, campaign: Path, *more: str, encoding: str) -> s
     )
 
 
-@pytest.mark.parametrize("encoding", ["ascii", "utf-8"])
+@pytest.mark.parametrize("encoding", ["ascii", exhaustive("utf-8")])
 def test_violation_with_unprintable_text_exits_1_in_any_encoding(tmp_path: Path, encoding: str) -> None:
     done = run_campaign(tmp_path, HERE / "odd.toml", encoding=encoding)
 

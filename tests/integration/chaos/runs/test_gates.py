@@ -58,6 +58,7 @@ def test_thresholds_of_a_spec_make_a_gate_too():
     assert campaign.cluster.session_timeout_ms == 18_000
 
 
+@pytest.mark.exhaustive
 def test_the_commented_gate_of_a_new_campaign_holds_with_kafkas_timeouts(tmp_path):
     file = tmp_path / "new.toml"
     assert cli.main(["campaign", "new", str(file)]) == 0

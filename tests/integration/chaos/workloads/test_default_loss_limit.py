@@ -65,7 +65,7 @@ def test_a_check_and_a_replay_keep_the_violation(lost, tmp_path):
     assert run(StoredRun.load(lost.directory, out=tmp_path).spec).violated == (LIMIT,)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_shrunk_campaign_and_a_regression_test_keep_the_default(lost, tmp_path):
     shrunk = shrink(lost.directory, out=tmp_path, executor=InProcessExecutor())
     file = spec_of(shrunk.exported.campaign, seed=shrunk.exported.seed)
