@@ -52,7 +52,7 @@ def test_a_failed_step_fails_the_job_and_skips_no_other(failing):
     assert (done.returncode == 0) == (failing == "nothing")
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_flat_setuptools_project_installs_beside_the_wheel(tmp_path):
     require_from_ci_group("setuptools>=70.1")
     workflow = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())

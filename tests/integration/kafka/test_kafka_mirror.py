@@ -146,6 +146,7 @@ def install_maven(tmp_path, monkeypatch, script):
 
 
 @pytest.mark.parametrize("script", ["#!/bin/sh\nexit 1\n", "#!/no/such/shell\n"])
+@pytest.mark.exhaustive
 def test_jgo_replaces_a_broken_maven(script, repository, tmp_path, monkeypatch):
     install_maven(tmp_path, monkeypatch, script)
     monkeypatch.setenv(MIRROR_VARIABLE, repository.as_uri())
@@ -163,6 +164,7 @@ def test_jgo_does_not_bypass_mavens_mirror(server, tmp_path, monkeypatch):
         fetch()
 
 
+@pytest.mark.exhaustive
 def test_second_attempt_reuses_verified_files(server, repository, tmp_path, monkeypatch):
     install_maven(tmp_path, monkeypatch, "#!/bin/sh\necho stale JAVA_HOME; exit 1\n")
     monkeypatch.setenv(MIRROR_VARIABLE, f"http://{IN_URL}@{server.address}")
@@ -220,6 +222,7 @@ def test_missing_or_truncated_jar_installs_nothing(repository: Path, monkeypatch
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.exhaustive
 def test_interrupted_download_under_pytest(
     server: Server, number: signal.Signals, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -262,6 +265,7 @@ def test_a_wrong_checksum_is_an_error(name: str, repository: Path, monkeypatch: 
 
 
 @pytest.mark.parametrize(("no_proxy", "proxied"), [("", True), ("mirror:1", True), ("mirror:8081", False)])
+@pytest.mark.exhaustive
 def test_maven_gets_the_proxy_in_its_settings(no_proxy, proxied, repository, tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("https_proxy", f"http://{IN_URL}@proxy:3128")
     monkeypatch.setenv("no_proxy", no_proxy)
@@ -275,6 +279,7 @@ def test_maven_gets_the_proxy_in_its_settings(no_proxy, proxied, repository, tmp
     assert "s3cr" not in settings
 
 
+@pytest.mark.exhaustive
 def test_zookeeper_is_downloaded_only_if_no_other_source_has_it(repository, tmp_path, monkeypatch) -> None:
     monkeypatch.delenv(java.ZOOKEEPER_HOME, raising=False)
     monkeypatch.setenv(MIRROR_VARIABLE, (tmp_path / "empty").as_uri())
