@@ -59,9 +59,13 @@ def _spellings(character: str) -> bytes:
         b"".join(rb"%bx(?i:%02x)" % (backslashes, byte) for byte in data),
         b"".join(rb"%bu(?i:%b)" % (backslashes, unit) for unit in utf16),
     ]
+    if 0x80 <= ord(character) <= 0xFF:  # as Python's `ascii` prints it
+        forms.append(rb"%bx(?i:%02x)" % (backslashes, ord(character)))
     if character in "\"'/\\\b\t":
         letter = json.dumps(character)[-2]
         forms.append(backslashes + re.escape(letter.encode()))
+    if ord(character) > 0xFFFF:
+        forms.append(rb"%bU(?i:%08x)" % (backslashes, ord(character)))
     if character == " ":
         forms.append(rb"\+")
     return b"(?:%b)" % b"|".join([*forms, re.escape(data)])

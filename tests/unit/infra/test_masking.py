@@ -44,6 +44,7 @@ def logs(tmp_path):
         json.dumps(SECRET, ensure_ascii=False)[1:-1],
         json.dumps(json.dumps(SECRET)[1:-1])[1:-1],
         repr(SECRET)[1:-1],
+        ascii(SECRET)[1:-1],
         repr(SECRET.encode())[2:-1],
     ],
 )
