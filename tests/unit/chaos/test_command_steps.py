@@ -218,7 +218,7 @@ def test_the_error_for_bytes_in_another_form_names_the_field(line) -> None:
 @pytest.mark.parametrize("f", ["produced", "send", "Consume", "expect"])
 def test_a_step_with_a_topic_must_be_one_that_is_checked(f: str) -> None:
     step = {"type": "ok", "f": f, "topic": "orders", "value": "1"}
-    with pytest.raises(InvalidStepError, match=f'`f` is "{f}", expected "produce", "consume"'):
+    with pytest.raises(InvalidStepError, match=f'`f` is "{f}", expected "produce", "consume".* another name'):
         record(step, consumes=["orders"])
     assert record(step), "a service without Kafka may have topics of its own"
     assert record({"type": "ok", "f": f}, consumes=["orders"])
