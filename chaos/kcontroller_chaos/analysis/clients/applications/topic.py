@@ -81,6 +81,12 @@ class Topic:
     def must_stay_empty(self) -> bool:
         return self.expected is not None and not self.expected and self.routing is None
 
+    @property
+    def only_allows_duplicates(self) -> bool:
+        """Whether the test said nothing else about the topic."""
+        is_declared = self.expected is not None or self.final or self.identity
+        return self.allow_duplicates and not (is_declared or self.sent or self.consumers)
+
     def logs_of(self, report: Mention) -> dict[TopicPartition, Log]:
         """Returns the partitions that may have the record."""
         logs = self.logs.items()

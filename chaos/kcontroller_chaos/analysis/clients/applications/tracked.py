@@ -165,15 +165,22 @@ class TopicCheck:
             text = f"no record of {topic.name!r} was acknowledged{' and committed' if self._aborted else ''}"
             if not any(map(messages.due, topic.consumers)):
                 yield Finding(NOTHING_LOST, IDLE, f"{text}; name its messages with `expect`", is_doubt=True)
-            if all(message.identity is None for message in messages.all) and not self._compares_contents:
+            is_left_out = topic.allow_duplicates and not topic.consumers
+            has_identities = any(message.identity is not None for message in messages.all)
+            if not (is_left_out or has_identities or self._compares_contents):
                 yield Finding(NO_DUPLICATES, IDLE, text, is_doubt=True)
         elif topic.expected and not any(message.copies for message in messages.all):
             yield Finding(NO_DUPLICATES, IDLE, f"no expected message is in {topic.name!r}", is_doubt=True)
 
     @property
+    def has_records(self) -> bool:
+        """Whether the log has a committed record of this test."""
+        return bool(self._messages.own_records)
+
+    @property
     def _compares_contents(self) -> bool:
         """Whether there are records that only their keys and values can tell apart."""
-        return self._topic.identity is None and bool(self._messages.own_records)
+        return self._topic.identity is None and self.has_records
 
     def unseen_duplicates(self) -> Iterator[Finding]:
         """Yields a doubt if a removed record may have been a duplicate."""
