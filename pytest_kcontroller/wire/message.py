@@ -40,6 +40,8 @@ class Struct:
 class Entry(Struct):
     """A struct inside a message. `encoded` caches its bytes in the newest version; see `codec.encode_once`."""
 
+    NEWEST_VERSION: ClassVar[int]
+    """The newest version in APIS. Later layouts are only for the relay, and a struct that only they have lacks this."""
     encoded: bytes | None = field(default=None, init=False, repr=False, compare=False)
 
 

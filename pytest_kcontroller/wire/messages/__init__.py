@@ -95,16 +95,25 @@ from pytest_kcontroller.wire.messages.elect_leaders_response import (
     ElectLeadersResponse,
     ReplicaElectionResult,
 )
-from pytest_kcontroller.wire.messages.fetch_request import FetchPartition, FetchRequest, FetchTopic, ForgottenTopic
+from pytest_kcontroller.wire.messages.fetch_request import (
+    FetchPartition,
+    FetchRequest,
+    FetchTopic,
+    ForgottenTopic,
+    ReplicaState,
+)
 from pytest_kcontroller.wire.messages.fetch_response import (
     AbortedTransaction,
     DivergingEpoch,
     FetchableTopicResponse,
+    FetchCurrentLeader,
     FetchedPartition,
+    FetchNodeEndpoint,
     FetchResponse,
+    SnapshotId,
 )
 from pytest_kcontroller.wire.messages.find_coordinator_request import FindCoordinatorRequest
-from pytest_kcontroller.wire.messages.find_coordinator_response import FindCoordinatorResponse
+from pytest_kcontroller.wire.messages.find_coordinator_response import Coordinator, FindCoordinatorResponse
 from pytest_kcontroller.wire.messages.incremental_alter_configs_request import (
     AlterableConfig,
     AlterConfigsResource,
@@ -155,11 +164,19 @@ from pytest_kcontroller.wire.messages.metadata_response import (
     MetadataResponsePartition,
     MetadataResponseTopic,
 )
-from pytest_kcontroller.wire.messages.offset_fetch_request import OffsetFetchRequest, OffsetFetchRequestTopic
+from pytest_kcontroller.wire.messages.offset_fetch_request import (
+    OffsetFetchRequest,
+    OffsetFetchRequestGroup,
+    OffsetFetchRequestTopic,
+    OffsetFetchRequestTopics,
+)
 from pytest_kcontroller.wire.messages.offset_fetch_response import (
     OffsetFetchResponse,
+    OffsetFetchResponseGroup,
     OffsetFetchResponsePartition,
+    OffsetFetchResponsePartitions,
     OffsetFetchResponseTopic,
+    OffsetFetchResponseTopics,
 )
 from pytest_kcontroller.wire.messages.offset_for_leader_epoch_request import (
     OffsetForLeaderEpochRequest,
@@ -175,6 +192,8 @@ from pytest_kcontroller.wire.messages.produce_request import PartitionProduceDat
 from pytest_kcontroller.wire.messages.produce_response import (
     BatchIndexAndErrorMessage,
     PartitionProduceResponse,
+    ProduceCurrentLeader,
+    ProduceNodeEndpoint,
     ProduceResponse,
     TopicProduceResponse,
 )
@@ -227,6 +246,7 @@ __all__ = [
     "BeginQuorumEpochTopicResult",
     "ControlledShutdownRequest",
     "ControlledShutdownResponse",
+    "Coordinator",
     "CreatableReplicaAssignment",
     "CreatableTopic",
     "CreatableTopicConfig",
@@ -258,6 +278,8 @@ __all__ = [
     "ElectLeadersResponse",
     "ElectLeadersTopic",
     "EpochEndOffset",
+    "FetchCurrentLeader",
+    "FetchNodeEndpoint",
     "FetchPartition",
     "FetchRequest",
     "FetchResponse",
@@ -301,10 +323,15 @@ __all__ = [
     "MetadataResponsePartition",
     "MetadataResponseTopic",
     "OffsetFetchRequest",
+    "OffsetFetchRequestGroup",
     "OffsetFetchRequestTopic",
+    "OffsetFetchRequestTopics",
     "OffsetFetchResponse",
+    "OffsetFetchResponseGroup",
     "OffsetFetchResponsePartition",
+    "OffsetFetchResponsePartitions",
     "OffsetFetchResponseTopic",
+    "OffsetFetchResponseTopics",
     "OffsetForLeaderEpochRequest",
     "OffsetForLeaderEpochResponse",
     "OffsetForLeaderPartition",
@@ -314,6 +341,8 @@ __all__ = [
     "OngoingTopicReassignment",
     "PartitionProduceData",
     "PartitionProduceResponse",
+    "ProduceCurrentLeader",
+    "ProduceNodeEndpoint",
     "ProduceRequest",
     "ProduceResponse",
     "ReassignablePartition",
@@ -322,6 +351,8 @@ __all__ = [
     "ReassignableTopicResponse",
     "RemainingPartition",
     "ReplicaElectionResult",
+    "ReplicaState",
+    "SnapshotId",
     "StopReplicaPartitionError",
     "StopReplicaPartitionState",
     "StopReplicaPartitionV0",

@@ -155,11 +155,13 @@ LegacyAlterableConfig.LAYOUTS = {
     1: Layout(_encode_legacy_alterable_config_v0, _decode_legacy_alterable_config_v0),
     2: Layout(_encode_legacy_alterable_config_v2, _decode_legacy_alterable_config_v2),
 }
+LegacyAlterableConfig.NEWEST_VERSION = 2
 LegacyAlterConfigsResource.LAYOUTS = {
     0: Layout(_encode_legacy_alter_configs_resource_v0, _decode_legacy_alter_configs_resource_v0),
     1: Layout(_encode_legacy_alter_configs_resource_v0, _decode_legacy_alter_configs_resource_v0),
     2: Layout(_encode_legacy_alter_configs_resource_v2, _decode_legacy_alter_configs_resource_v2),
 }
+LegacyAlterConfigsResource.NEWEST_VERSION = 2
 AlterConfigsRequest.LAYOUTS = {
     0: Layout(_encode_alter_configs_request_v0, _decode_alter_configs_request_v0),
     1: Layout(_encode_alter_configs_request_v0, _decode_alter_configs_request_v0),

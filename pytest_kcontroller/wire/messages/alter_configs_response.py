@@ -133,6 +133,7 @@ LegacyAlterConfigsResourceResponse.LAYOUTS = {
     1: Layout(_encode_legacy_alter_configs_resource_response_v0, _decode_legacy_alter_configs_resource_response_v0),
     2: Layout(_encode_legacy_alter_configs_resource_response_v2, _decode_legacy_alter_configs_resource_response_v2),
 }
+LegacyAlterConfigsResourceResponse.NEWEST_VERSION = 2
 AlterConfigsResponse.LAYOUTS = {
     0: Layout(_encode_alter_configs_response_v0, _decode_alter_configs_response_v0),
     1: Layout(_encode_alter_configs_response_v0, _decode_alter_configs_response_v0),

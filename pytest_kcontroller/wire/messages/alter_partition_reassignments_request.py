@@ -104,9 +104,11 @@ def _decode_alter_partition_reassignments_request_v0(
 ReassignablePartition.LAYOUTS = {
     0: Layout(_encode_reassignable_partition_v0, _decode_reassignable_partition_v0),
 }
+ReassignablePartition.NEWEST_VERSION = 0
 ReassignableTopic.LAYOUTS = {
     0: Layout(_encode_reassignable_topic_v0, _decode_reassignable_topic_v0),
 }
+ReassignableTopic.NEWEST_VERSION = 0
 AlterPartitionReassignmentsRequest.LAYOUTS = {
     0: Layout(_encode_alter_partition_reassignments_request_v0, _decode_alter_partition_reassignments_request_v0),
 }

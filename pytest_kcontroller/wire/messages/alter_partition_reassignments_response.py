@@ -109,9 +109,11 @@ def _decode_alter_partition_reassignments_response_v0(
 ReassignablePartitionResponse.LAYOUTS = {
     0: Layout(_encode_reassignable_partition_response_v0, _decode_reassignable_partition_response_v0),
 }
+ReassignablePartitionResponse.NEWEST_VERSION = 0
 ReassignableTopicResponse.LAYOUTS = {
     0: Layout(_encode_reassignable_topic_response_v0, _decode_reassignable_topic_response_v0),
 }
+ReassignableTopicResponse.NEWEST_VERSION = 0
 AlterPartitionReassignmentsResponse.LAYOUTS = {
     0: Layout(_encode_alter_partition_reassignments_response_v0, _decode_alter_partition_reassignments_response_v0),
 }

@@ -263,18 +263,21 @@ def _decode_alter_partition_request_v3(data: bytes, at: int) -> tuple[AlterParti
 AlterPartitionBrokerState.LAYOUTS = {
     3: Layout(_encode_alter_partition_broker_state_v3, _decode_alter_partition_broker_state_v3),
 }
+AlterPartitionBrokerState.NEWEST_VERSION = 3
 AlterPartitionPartition.LAYOUTS = {
     0: Layout(_encode_alter_partition_partition_v0, _decode_alter_partition_partition_v0),
     1: Layout(_encode_alter_partition_partition_v1, _decode_alter_partition_partition_v1),
     2: Layout(_encode_alter_partition_partition_v1, _decode_alter_partition_partition_v1),
     3: Layout(_encode_alter_partition_partition_v3, _decode_alter_partition_partition_v3),
 }
+AlterPartitionPartition.NEWEST_VERSION = 3
 AlterPartitionTopic.LAYOUTS = {
     0: Layout(_encode_alter_partition_topic_v0, _decode_alter_partition_topic_v0),
     1: Layout(_encode_alter_partition_topic_v1, _decode_alter_partition_topic_v1),
     2: Layout(_encode_alter_partition_topic_v2, _decode_alter_partition_topic_v2),
     3: Layout(_encode_alter_partition_topic_v3, _decode_alter_partition_topic_v3),
 }
+AlterPartitionTopic.NEWEST_VERSION = 3
 AlterPartitionRequest.LAYOUTS = {
     0: Layout(_encode_alter_partition_request_v0, _decode_alter_partition_request_v0),
     1: Layout(_encode_alter_partition_request_v1, _decode_alter_partition_request_v1),

@@ -193,12 +193,14 @@ AlteredPartition.LAYOUTS = {
     2: Layout(_encode_altered_partition_v1, _decode_altered_partition_v1),
     3: Layout(_encode_altered_partition_v1, _decode_altered_partition_v1),
 }
+AlteredPartition.NEWEST_VERSION = 3
 AlteredTopic.LAYOUTS = {
     0: Layout(_encode_altered_topic_v0, _decode_altered_topic_v0),
     1: Layout(_encode_altered_topic_v1, _decode_altered_topic_v1),
     2: Layout(_encode_altered_topic_v2, _decode_altered_topic_v2),
     3: Layout(_encode_altered_topic_v2, _decode_altered_topic_v2),
 }
+AlteredTopic.NEWEST_VERSION = 3
 AlterPartitionResponse.LAYOUTS = {
     0: Layout(_encode_alter_partition_response_v0, _decode_alter_partition_response_v0),
     1: Layout(_encode_alter_partition_response_v1, _decode_alter_partition_response_v1),

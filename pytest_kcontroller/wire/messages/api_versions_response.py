@@ -206,14 +206,17 @@ ApiVersion.LAYOUTS = {
     3: Layout(_encode_api_version_v3, _decode_api_version_v3),
     4: Layout(_encode_api_version_v3, _decode_api_version_v3),
 }
+ApiVersion.NEWEST_VERSION = 4
 SupportedFeatureKey.LAYOUTS = {
     3: Layout(_encode_supported_feature_key_v3, _decode_supported_feature_key_v3),
     4: Layout(_encode_supported_feature_key_v3, _decode_supported_feature_key_v3),
 }
+SupportedFeatureKey.NEWEST_VERSION = 4
 FinalizedFeatureKey.LAYOUTS = {
     3: Layout(_encode_finalized_feature_key_v3, _decode_finalized_feature_key_v3),
     4: Layout(_encode_finalized_feature_key_v3, _decode_finalized_feature_key_v3),
 }
+FinalizedFeatureKey.NEWEST_VERSION = 4
 ApiVersionsResponse.LAYOUTS = {
     0: Layout(_encode_api_versions_response_v0, _decode_api_versions_response_v0),
     1: Layout(_encode_api_versions_response_v1, _decode_api_versions_response_v1),

@@ -89,9 +89,11 @@ def _decode_begin_quorum_epoch_request_v0(data: bytes, at: int) -> tuple[BeginQu
 BeginQuorumEpochPartition.LAYOUTS = {
     0: Layout(_encode_begin_quorum_epoch_partition_v0, _decode_begin_quorum_epoch_partition_v0),
 }
+BeginQuorumEpochPartition.NEWEST_VERSION = 0
 BeginQuorumEpochTopic.LAYOUTS = {
     0: Layout(_encode_begin_quorum_epoch_topic_v0, _decode_begin_quorum_epoch_topic_v0),
 }
+BeginQuorumEpochTopic.NEWEST_VERSION = 0
 BeginQuorumEpochRequest.LAYOUTS = {
     0: Layout(_encode_begin_quorum_epoch_request_v0, _decode_begin_quorum_epoch_request_v0),
 }

@@ -81,9 +81,11 @@ def _decode_begin_quorum_epoch_response_v0(data: bytes, at: int) -> tuple[BeginQ
 BeginQuorumEpochPartitionResult.LAYOUTS = {
     0: Layout(_encode_begin_quorum_epoch_partition_result_v0, _decode_begin_quorum_epoch_partition_result_v0),
 }
+BeginQuorumEpochPartitionResult.NEWEST_VERSION = 0
 BeginQuorumEpochTopicResult.LAYOUTS = {
     0: Layout(_encode_begin_quorum_epoch_topic_result_v0, _decode_begin_quorum_epoch_topic_result_v0),
 }
+BeginQuorumEpochTopicResult.NEWEST_VERSION = 0
 BeginQuorumEpochResponse.LAYOUTS = {
     0: Layout(_encode_begin_quorum_epoch_response_v0, _decode_begin_quorum_epoch_response_v0),
 }

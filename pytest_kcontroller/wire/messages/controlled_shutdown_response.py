@@ -104,6 +104,7 @@ RemainingPartition.LAYOUTS = {
     2: Layout(_encode_remaining_partition_v0, _decode_remaining_partition_v0),
     3: Layout(_encode_remaining_partition_v3, _decode_remaining_partition_v3),
 }
+RemainingPartition.NEWEST_VERSION = 3
 ControlledShutdownResponse.LAYOUTS = {
     0: Layout(_encode_controlled_shutdown_response_v0, _decode_controlled_shutdown_response_v0),
     1: Layout(_encode_controlled_shutdown_response_v0, _decode_controlled_shutdown_response_v0),

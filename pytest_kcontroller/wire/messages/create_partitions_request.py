@@ -163,12 +163,14 @@ CreatePartitionsAssignment.LAYOUTS = {
     2: Layout(_encode_create_partitions_assignment_v2, _decode_create_partitions_assignment_v2),
     3: Layout(_encode_create_partitions_assignment_v2, _decode_create_partitions_assignment_v2),
 }
+CreatePartitionsAssignment.NEWEST_VERSION = 3
 CreatePartitionsTopic.LAYOUTS = {
     0: Layout(_encode_create_partitions_topic_v0, _decode_create_partitions_topic_v0),
     1: Layout(_encode_create_partitions_topic_v0, _decode_create_partitions_topic_v0),
     2: Layout(_encode_create_partitions_topic_v2, _decode_create_partitions_topic_v2),
     3: Layout(_encode_create_partitions_topic_v2, _decode_create_partitions_topic_v2),
 }
+CreatePartitionsTopic.NEWEST_VERSION = 3
 CreatePartitionsRequest.LAYOUTS = {
     0: Layout(_encode_create_partitions_request_v0, _decode_create_partitions_request_v0),
     1: Layout(_encode_create_partitions_request_v0, _decode_create_partitions_request_v0),

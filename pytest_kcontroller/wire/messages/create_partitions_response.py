@@ -120,6 +120,7 @@ CreatePartitionsTopicResult.LAYOUTS = {
     2: Layout(_encode_create_partitions_topic_result_v2, _decode_create_partitions_topic_result_v2),
     3: Layout(_encode_create_partitions_topic_result_v2, _decode_create_partitions_topic_result_v2),
 }
+CreatePartitionsTopicResult.NEWEST_VERSION = 3
 CreatePartitionsResponse.LAYOUTS = {
     0: Layout(_encode_create_partitions_response_v0, _decode_create_partitions_response_v0),
     1: Layout(_encode_create_partitions_response_v0, _decode_create_partitions_response_v0),

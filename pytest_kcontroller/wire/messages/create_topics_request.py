@@ -222,6 +222,7 @@ CreatableReplicaAssignment.LAYOUTS = {
     6: Layout(_encode_creatable_replica_assignment_v5, _decode_creatable_replica_assignment_v5),
     7: Layout(_encode_creatable_replica_assignment_v5, _decode_creatable_replica_assignment_v5),
 }
+CreatableReplicaAssignment.NEWEST_VERSION = 7
 CreatableTopicConfig.LAYOUTS = {
     0: Layout(_encode_creatable_topic_config_v0, _decode_creatable_topic_config_v0),
     1: Layout(_encode_creatable_topic_config_v0, _decode_creatable_topic_config_v0),
@@ -232,6 +233,7 @@ CreatableTopicConfig.LAYOUTS = {
     6: Layout(_encode_creatable_topic_config_v5, _decode_creatable_topic_config_v5),
     7: Layout(_encode_creatable_topic_config_v5, _decode_creatable_topic_config_v5),
 }
+CreatableTopicConfig.NEWEST_VERSION = 7
 CreatableTopic.LAYOUTS = {
     0: Layout(_encode_creatable_topic_v0, _decode_creatable_topic_v0),
     1: Layout(_encode_creatable_topic_v0, _decode_creatable_topic_v0),
@@ -242,6 +244,7 @@ CreatableTopic.LAYOUTS = {
     6: Layout(_encode_creatable_topic_v5, _decode_creatable_topic_v5),
     7: Layout(_encode_creatable_topic_v5, _decode_creatable_topic_v5),
 }
+CreatableTopic.NEWEST_VERSION = 7
 CreateTopicsRequest.LAYOUTS = {
     0: Layout(_encode_create_topics_request_v0, _decode_create_topics_request_v0),
     1: Layout(_encode_create_topics_request_v1, _decode_create_topics_request_v1),

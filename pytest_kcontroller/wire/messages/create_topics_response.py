@@ -272,6 +272,7 @@ CreatableTopicConfigs.LAYOUTS = {
     6: Layout(_encode_creatable_topic_configs_v5, _decode_creatable_topic_configs_v5),
     7: Layout(_encode_creatable_topic_configs_v5, _decode_creatable_topic_configs_v5),
 }
+CreatableTopicConfigs.NEWEST_VERSION = 7
 CreatableTopicResult.LAYOUTS = {
     0: Layout(_encode_creatable_topic_result_v0, _decode_creatable_topic_result_v0),
     1: Layout(_encode_creatable_topic_result_v1, _decode_creatable_topic_result_v1),
@@ -282,6 +283,7 @@ CreatableTopicResult.LAYOUTS = {
     6: Layout(_encode_creatable_topic_result_v5, _decode_creatable_topic_result_v5),
     7: Layout(_encode_creatable_topic_result_v7, _decode_creatable_topic_result_v7),
 }
+CreatableTopicResult.NEWEST_VERSION = 7
 CreateTopicsResponse.LAYOUTS = {
     0: Layout(_encode_create_topics_response_v0, _decode_create_topics_response_v0),
     1: Layout(_encode_create_topics_response_v1, _decode_create_topics_response_v1),

@@ -107,6 +107,7 @@ def _decode_delete_topics_request_v6(data: bytes, at: int) -> tuple[DeleteTopics
 DeleteTopicState.LAYOUTS = {
     6: Layout(_encode_delete_topic_state_v6, _decode_delete_topic_state_v6),
 }
+DeleteTopicState.NEWEST_VERSION = 6
 DeleteTopicsRequest.LAYOUTS = {
     0: Layout(_encode_delete_topics_request_v0, _decode_delete_topics_request_v0),
     1: Layout(_encode_delete_topics_request_v0, _decode_delete_topics_request_v0),

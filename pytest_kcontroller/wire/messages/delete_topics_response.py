@@ -205,6 +205,7 @@ DeletableTopicResult.LAYOUTS = {
     5: Layout(_encode_deletable_topic_result_v5, _decode_deletable_topic_result_v5),
     6: Layout(_encode_deletable_topic_result_v6, _decode_deletable_topic_result_v6),
 }
+DeletableTopicResult.NEWEST_VERSION = 6
 DeleteTopicsResponse.LAYOUTS = {
     0: Layout(_encode_delete_topics_response_v0, _decode_delete_topics_response_v0),
     1: Layout(_encode_delete_topics_response_v1, _decode_delete_topics_response_v1),

@@ -134,6 +134,7 @@ DescribeClusterBroker.LAYOUTS = {
     0: Layout(_encode_describe_cluster_broker_v0, _decode_describe_cluster_broker_v0),
     1: Layout(_encode_describe_cluster_broker_v0, _decode_describe_cluster_broker_v0),
 }
+DescribeClusterBroker.NEWEST_VERSION = 1
 DescribeClusterResponse.LAYOUTS = {
     0: Layout(_encode_describe_cluster_response_v0, _decode_describe_cluster_response_v0),
     1: Layout(_encode_describe_cluster_response_v1, _decode_describe_cluster_response_v1),

@@ -156,6 +156,7 @@ DescribeConfigsResource.LAYOUTS = {
     3: Layout(_encode_describe_configs_resource_v0, _decode_describe_configs_resource_v0),
     4: Layout(_encode_describe_configs_resource_v4, _decode_describe_configs_resource_v4),
 }
+DescribeConfigsResource.NEWEST_VERSION = 4
 DescribeConfigsRequest.LAYOUTS = {
     0: Layout(_encode_describe_configs_request_v0, _decode_describe_configs_request_v0),
     1: Layout(_encode_describe_configs_request_v1, _decode_describe_configs_request_v1),

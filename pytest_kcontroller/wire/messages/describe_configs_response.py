@@ -381,6 +381,7 @@ DescribeConfigsSynonym.LAYOUTS = {
     3: Layout(_encode_describe_configs_synonym_v1, _decode_describe_configs_synonym_v1),
     4: Layout(_encode_describe_configs_synonym_v4, _decode_describe_configs_synonym_v4),
 }
+DescribeConfigsSynonym.NEWEST_VERSION = 4
 DescribeConfigsResourceResult.LAYOUTS = {
     0: Layout(_encode_describe_configs_resource_result_v0, _decode_describe_configs_resource_result_v0),
     1: Layout(_encode_describe_configs_resource_result_v1, _decode_describe_configs_resource_result_v1),
@@ -388,6 +389,7 @@ DescribeConfigsResourceResult.LAYOUTS = {
     3: Layout(_encode_describe_configs_resource_result_v3, _decode_describe_configs_resource_result_v3),
     4: Layout(_encode_describe_configs_resource_result_v4, _decode_describe_configs_resource_result_v4),
 }
+DescribeConfigsResourceResult.NEWEST_VERSION = 4
 DescribeConfigsResult.LAYOUTS = {
     0: Layout(_encode_describe_configs_result_v0, _decode_describe_configs_result_v0),
     1: Layout(_encode_describe_configs_result_v1, _decode_describe_configs_result_v1),
@@ -395,6 +397,7 @@ DescribeConfigsResult.LAYOUTS = {
     3: Layout(_encode_describe_configs_result_v3, _decode_describe_configs_result_v3),
     4: Layout(_encode_describe_configs_result_v4, _decode_describe_configs_result_v4),
 }
+DescribeConfigsResult.NEWEST_VERSION = 4
 DescribeConfigsResponse.LAYOUTS = {
     0: Layout(_encode_describe_configs_response_v0, _decode_describe_configs_response_v0),
     1: Layout(_encode_describe_configs_response_v1, _decode_describe_configs_response_v1),

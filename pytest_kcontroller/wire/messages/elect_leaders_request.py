@@ -152,6 +152,7 @@ ElectLeadersTopic.LAYOUTS = {
     1: Layout(_encode_elect_leaders_topic_v0, _decode_elect_leaders_topic_v0),
     2: Layout(_encode_elect_leaders_topic_v2, _decode_elect_leaders_topic_v2),
 }
+ElectLeadersTopic.NEWEST_VERSION = 2
 ElectLeadersRequest.LAYOUTS = {
     0: Layout(_encode_elect_leaders_request_v0, _decode_elect_leaders_request_v0),
     1: Layout(_encode_elect_leaders_request_v1, _decode_elect_leaders_request_v1),

@@ -166,11 +166,13 @@ ElectLeadersPartitionResult.LAYOUTS = {
     1: Layout(_encode_elect_leaders_partition_result_v0, _decode_elect_leaders_partition_result_v0),
     2: Layout(_encode_elect_leaders_partition_result_v2, _decode_elect_leaders_partition_result_v2),
 }
+ElectLeadersPartitionResult.NEWEST_VERSION = 2
 ReplicaElectionResult.LAYOUTS = {
     0: Layout(_encode_replica_election_result_v0, _decode_replica_election_result_v0),
     1: Layout(_encode_replica_election_result_v0, _decode_replica_election_result_v0),
     2: Layout(_encode_replica_election_result_v2, _decode_replica_election_result_v2),
 }
+ReplicaElectionResult.NEWEST_VERSION = 2
 ElectLeadersResponse.LAYOUTS = {
     0: Layout(_encode_elect_leaders_response_v0, _decode_elect_leaders_response_v0),
     1: Layout(_encode_elect_leaders_response_v1, _decode_elect_leaders_response_v1),

@@ -11,25 +11,45 @@ from pytest_kcontroller.wire.messages.fetch_response import FetchResponse
 from pytest_kcontroller.wire.primitives import (
     NO_TAGS,
     Numbers,
+    joined,
     plain_string,
     read_array,
     read_plain_array,
     read_plain_string,
     read_string,
+    read_tagged_fields,
     remembering,
+    required,
     skip_tagged_fields,
     string,
+    tagged_fields,
     write_array,
+    write_older_array,
     write_plain_array,
 )
 
+_iii = Struct(">iii")
+_iiibii = Struct(">iiibii")
+_iiii = Struct(">iiii")
 _iiiib = Struct(">iiiib")
 _iiiibii = Struct(">iiiibii")
+_iiqiqi = Struct(">iiqiqi")
 _iiqiqiB = Struct(">iiqiqiB")
 _iiqqi = Struct(">iiqqi")
+_iqB = Struct(">iqB")
 _iqi = Struct(">iqi")
 _iqqi = Struct(">iqqi")
+_q = Struct(">q")
+_u = Struct(">16s")
 _int32s = Numbers("i")
+
+
+@dataclass(slots=True, kw_only=True, repr=False)
+class ReplicaState(Entry):
+    """A struct of the Fetch API."""
+
+    replica_id: int = -1
+    replica_epoch: int = -1
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
@@ -42,13 +62,16 @@ class FetchPartition(Entry):
     last_fetched_epoch: int = -1
     log_start_offset: int = -1
     partition_max_bytes: int
+    replica_directory_id: bytes = bytes(16)
+    high_watermark: int = 9223372036854775807
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
 class FetchTopic(Entry):
     """A struct of the Fetch API."""
 
-    topic: str
+    topic: str = ""
+    topic_id: bytes = bytes(16)
     partitions: list[FetchPartition]
 
 
@@ -57,6 +80,7 @@ class ForgottenTopic(Entry):
     """A struct of the Fetch API."""
 
     topic: str = ""
+    topic_id: bytes = bytes(16)
     partitions: tuple[int, ...] = ()
 
 
@@ -65,7 +89,9 @@ class FetchRequest(Request[FetchResponse]):
     """Consumer or follower to leader: read record batches."""
 
     API_KEY = 1
+    cluster_id: str | None = None
     replica_id: int = -1
+    replica_state: ReplicaState | None = None
     max_wait_ms: int
     min_bytes: int
     max_bytes: int = 2147483647
@@ -77,48 +103,94 @@ class FetchRequest(Request[FetchResponse]):
     rack_id: str = ""
 
 
-def _encode_fetch_partition_v4(m: FetchPartition, write: Write) -> None:
+def _encode_fetch_partition_v0(m: FetchPartition, write: Write) -> None:
     write(_iqi.pack(m.partition, m.fetch_offset, m.partition_max_bytes))
 
 
-def _decode_fetch_partition_v4(data: bytes, at: int) -> tuple[FetchPartition, int]:
+def _decode_fetch_partition_v0(data: bytes, at: int) -> tuple[FetchPartition, int]:
     m = object.__new__(FetchPartition)
     m.encoded = None
     m.current_leader_epoch = -1
     m.last_fetched_epoch = -1
     m.log_start_offset = -1
+    m.replica_directory_id = bytes(16)
+    m.high_watermark = 9223372036854775807
     m.partition, m.fetch_offset, m.partition_max_bytes = _iqi.unpack_from(data, at)
     at += 16
     return m, at
 
 
-def _encode_fetch_topic_v4(m: FetchTopic, write: Write) -> None:
+def _encode_fetch_topic_v0(m: FetchTopic, write: Write) -> None:
     write(plain_string(m.topic))
-    write_plain_array(m.partitions, _encode_fetch_partition_v4, write)
+    write_plain_array(m.partitions, _encode_fetch_partition_v0, write)
 
 
-def _decode_fetch_topic_v4(data: bytes, at: int) -> tuple[FetchTopic, int]:
+def _decode_fetch_topic_v0(data: bytes, at: int) -> tuple[FetchTopic, int]:
     m = object.__new__(FetchTopic)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.topic, at = read_plain_string(data, at)
-    m.partitions, at = read_plain_array(_decode_fetch_partition_v4, data, at)
+    m.partitions, at = read_plain_array(_decode_fetch_partition_v0, data, at)
+    return m, at
+
+
+def _encode_fetch_request_v0(m: FetchRequest, write: Write) -> None:
+    write(_iii.pack(m.replica_id, m.max_wait_ms, m.min_bytes))
+    write_plain_array(m.topics, _encode_fetch_topic_v0, write)
+
+
+def _decode_fetch_request_v0(data: bytes, at: int) -> tuple[FetchRequest, int]:
+    m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
+    m.max_bytes = 2147483647
+    m.isolation_level = 0
+    m.session_id = 0
+    m.session_epoch = -1
+    m.forgotten_topics_data = []
+    m.rack_id = ""
+    m.replica_id, m.max_wait_ms, m.min_bytes = _iii.unpack_from(data, at)
+    at += 12
+    m.topics, at = read_plain_array(_decode_fetch_topic_v0, data, at)
+    return m, at
+
+
+def _encode_fetch_request_v3(m: FetchRequest, write: Write) -> None:
+    write(_iiii.pack(m.replica_id, m.max_wait_ms, m.min_bytes, m.max_bytes))
+    write_plain_array(m.topics, _encode_fetch_topic_v0, write)
+
+
+def _decode_fetch_request_v3(data: bytes, at: int) -> tuple[FetchRequest, int]:
+    m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
+    m.isolation_level = 0
+    m.session_id = 0
+    m.session_epoch = -1
+    m.forgotten_topics_data = []
+    m.rack_id = ""
+    m.replica_id, m.max_wait_ms, m.min_bytes, m.max_bytes = _iiii.unpack_from(data, at)
+    at += 16
+    m.topics, at = read_plain_array(_decode_fetch_topic_v0, data, at)
     return m, at
 
 
 def _encode_fetch_request_v4(m: FetchRequest, write: Write) -> None:
     write(_iiiib.pack(m.replica_id, m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level))
-    write_plain_array(m.topics, _encode_fetch_topic_v4, write)
+    write_plain_array(m.topics, _encode_fetch_topic_v0, write)
 
 
 def _decode_fetch_request_v4(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
     m.session_id = 0
     m.session_epoch = -1
     m.forgotten_topics_data = []
     m.rack_id = ""
     m.replica_id, m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level = _iiiib.unpack_from(data, at)
     at += 17
-    m.topics, at = read_plain_array(_decode_fetch_topic_v4, data, at)
+    m.topics, at = read_plain_array(_decode_fetch_topic_v0, data, at)
     return m, at
 
 
@@ -131,6 +203,8 @@ def _decode_fetch_partition_v5(data: bytes, at: int) -> tuple[FetchPartition, in
     m.encoded = None
     m.current_leader_epoch = -1
     m.last_fetched_epoch = -1
+    m.replica_directory_id = bytes(16)
+    m.high_watermark = 9223372036854775807
     m.partition, m.fetch_offset, m.log_start_offset, m.partition_max_bytes = _iqqi.unpack_from(data, at)
     at += 24
     return m, at
@@ -144,6 +218,7 @@ def _encode_fetch_topic_v5(m: FetchTopic, write: Write) -> None:
 def _decode_fetch_topic_v5(data: bytes, at: int) -> tuple[FetchTopic, int]:
     m = object.__new__(FetchTopic)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.topic, at = read_plain_string(data, at)
     m.partitions, at = read_plain_array(_decode_fetch_partition_v5, data, at)
     return m, at
@@ -156,6 +231,8 @@ def _encode_fetch_request_v5(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v5(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
     m.session_id = 0
     m.session_epoch = -1
     m.forgotten_topics_data = []
@@ -174,6 +251,7 @@ def _encode_forgotten_topic_v7(m: ForgottenTopic, write: Write) -> None:
 def _decode_forgotten_topic_v7(data: bytes, at: int) -> tuple[ForgottenTopic, int]:
     m = object.__new__(ForgottenTopic)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.topic, at = read_plain_string(data, at)
     m.partitions, at = _int32s.plain_read(data, at)
     return m, at
@@ -197,6 +275,8 @@ def _encode_fetch_request_v7(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v7(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
     m.rack_id = ""
     (
         m.replica_id,
@@ -221,6 +301,8 @@ def _decode_fetch_partition_v9(data: bytes, at: int) -> tuple[FetchPartition, in
     m = object.__new__(FetchPartition)
     m.encoded = None
     m.last_fetched_epoch = -1
+    m.replica_directory_id = bytes(16)
+    m.high_watermark = 9223372036854775807
     (
         m.partition,
         m.current_leader_epoch,
@@ -240,6 +322,7 @@ def _encode_fetch_topic_v9(m: FetchTopic, write: Write) -> None:
 def _decode_fetch_topic_v9(data: bytes, at: int) -> tuple[FetchTopic, int]:
     m = object.__new__(FetchTopic)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.topic, at = read_plain_string(data, at)
     m.partitions, at = read_plain_array(_decode_fetch_partition_v9, data, at)
     return m, at
@@ -263,6 +346,8 @@ def _encode_fetch_request_v9(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v9(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
     m.rack_id = ""
     (
         m.replica_id,
@@ -298,6 +383,8 @@ def _encode_fetch_request_v11(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v11(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
     (
         m.replica_id,
         m.max_wait_ms,
@@ -332,6 +419,8 @@ def _encode_fetch_partition_v12(m: FetchPartition, write: Write) -> None:
 def _decode_fetch_partition_v12(data: bytes, at: int) -> tuple[FetchPartition, int]:
     m = object.__new__(FetchPartition)
     m.encoded = None
+    m.replica_directory_id = bytes(16)
+    m.high_watermark = 9223372036854775807
     (
         m.partition,
         m.current_leader_epoch,
@@ -354,6 +443,7 @@ def _encode_fetch_topic_v12(m: FetchTopic, write: Write) -> None:
 def _decode_fetch_topic_v12(data: bytes, at: int) -> tuple[FetchTopic, int]:
     m = object.__new__(FetchTopic)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.topic, at = read_string(data, at)
     m.partitions, at = read_array(_decode_fetch_partition_v12, data, at)
     at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
@@ -369,6 +459,7 @@ def _encode_forgotten_topic_v12(m: ForgottenTopic, write: Write) -> None:
 def _decode_forgotten_topic_v12(data: bytes, at: int) -> tuple[ForgottenTopic, int]:
     m = object.__new__(ForgottenTopic)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.topic, at = read_string(data, at)
     m.partitions, at = _int32s.read(data, at)
     at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
@@ -390,11 +481,16 @@ def _encode_fetch_request_v12(m: FetchRequest, write: Write) -> None:
     write_array(m.topics, _encode_fetch_topic_v12, write)
     write_array(m.forgotten_topics_data, _encode_forgotten_topic_v12, write)
     write(string(m.rack_id))
-    write(NO_TAGS)
+    tagged: dict[int, bytes] = {}
+    if m.cluster_id is not None:
+        tagged[0] = string(m.cluster_id)
+    write(tagged_fields(tagged))
 
 
 def _decode_fetch_request_v12(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
     (
         m.replica_id,
         m.max_wait_ms,
@@ -408,12 +504,340 @@ def _decode_fetch_request_v12(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m.topics, at = read_array(_decode_fetch_topic_v12, data, at)
     m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v12, data, at)
     m.rack_id, at = read_string(data, at)
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        m.cluster_id = read_string(tagged[0], 0)[0]
+    return m, at
+
+
+def _encode_fetch_topic_v13(m: FetchTopic, write: Write) -> None:
+    write(_u.pack(m.topic_id))
+    write_older_array(m.partitions, _encode_fetch_partition_v12, write)
+    write(NO_TAGS)
+
+
+def _decode_fetch_topic_v13(data: bytes, at: int) -> tuple[FetchTopic, int]:
+    m = object.__new__(FetchTopic)
+    m.encoded = None
+    m.topic = ""
+    (m.topic_id,) = _u.unpack_from(data, at)
+    at += 16
+    m.partitions, at = read_array(_decode_fetch_partition_v12, data, at)
     at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
     return m, at
 
 
+def _encode_forgotten_topic_v13(m: ForgottenTopic, write: Write) -> None:
+    write(_u.pack(m.topic_id))
+    write(_int32s.encode(m.partitions))
+    write(NO_TAGS)
+
+
+def _decode_forgotten_topic_v13(data: bytes, at: int) -> tuple[ForgottenTopic, int]:
+    m = object.__new__(ForgottenTopic)
+    m.encoded = None
+    m.topic = ""
+    (m.topic_id,) = _u.unpack_from(data, at)
+    at += 16
+    m.partitions, at = _int32s.read(data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_fetch_request_v13(m: FetchRequest, write: Write) -> None:
+    write(
+        _iiiibii.pack(
+            m.replica_id,
+            m.max_wait_ms,
+            m.min_bytes,
+            m.max_bytes,
+            m.isolation_level,
+            m.session_id,
+            m.session_epoch,
+        )
+    )
+    write_older_array(m.topics, _encode_fetch_topic_v13, write)
+    write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
+    write(string(m.rack_id))
+    tagged: dict[int, bytes] = {}
+    if m.cluster_id is not None:
+        tagged[0] = string(m.cluster_id)
+    write(tagged_fields(tagged))
+
+
+def _decode_fetch_request_v13(data: bytes, at: int) -> tuple[FetchRequest, int]:
+    m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_state = None
+    (
+        m.replica_id,
+        m.max_wait_ms,
+        m.min_bytes,
+        m.max_bytes,
+        m.isolation_level,
+        m.session_id,
+        m.session_epoch,
+    ) = _iiiibii.unpack_from(data, at)
+    at += 25
+    m.topics, at = read_array(_decode_fetch_topic_v13, data, at)
+    m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
+    m.rack_id, at = read_string(data, at)
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        m.cluster_id = read_string(tagged[0], 0)[0]
+    return m, at
+
+
+def _encode_replica_state_v15(m: ReplicaState, write: Write) -> None:
+    write(_iqB.pack(m.replica_id, m.replica_epoch, 0))
+
+
+def _decode_replica_state_v15(data: bytes, at: int) -> tuple[ReplicaState, int]:
+    m = object.__new__(ReplicaState)
+    m.encoded = None
+    m.replica_id, m.replica_epoch, tags = _iqB.unpack_from(data, at)
+    at = at + 13 if tags == 0 else skip_tagged_fields(data, at + 12)
+    return m, at
+
+
+def _encode_fetch_request_v15(m: FetchRequest, write: Write) -> None:
+    write(_iiibii.pack(m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level, m.session_id, m.session_epoch))
+    write_older_array(m.topics, _encode_fetch_topic_v13, write)
+    write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
+    write(string(m.rack_id))
+    tagged: dict[int, bytes] = {}
+    if m.cluster_id is not None:
+        tagged[0] = string(m.cluster_id)
+    if m.replica_state is not None:
+        tagged[1] = joined(lambda write: _encode_replica_state_v15(required(m.replica_state), write))
+    write(tagged_fields(tagged))
+
+
+def _decode_fetch_request_v15(data: bytes, at: int) -> tuple[FetchRequest, int]:
+    m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_id = -1
+    m.replica_state = None
+    (
+        m.max_wait_ms,
+        m.min_bytes,
+        m.max_bytes,
+        m.isolation_level,
+        m.session_id,
+        m.session_epoch,
+    ) = _iiibii.unpack_from(data, at)
+    at += 21
+    m.topics, at = read_array(_decode_fetch_topic_v13, data, at)
+    m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
+    m.rack_id, at = read_string(data, at)
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        m.cluster_id = read_string(tagged[0], 0)[0]
+    if 1 in tagged:
+        m.replica_state = _decode_replica_state_v15(tagged[1], 0)[0]
+    return m, at
+
+
+def _encode_fetch_partition_v17(m: FetchPartition, write: Write) -> None:
+    write(
+        _iiqiqi.pack(
+            m.partition,
+            m.current_leader_epoch,
+            m.fetch_offset,
+            m.last_fetched_epoch,
+            m.log_start_offset,
+            m.partition_max_bytes,
+        )
+    )
+    tagged: dict[int, bytes] = {}
+    if m.replica_directory_id != bytes(16):
+        tagged[0] = _u.pack(m.replica_directory_id)
+    write(tagged_fields(tagged))
+
+
+def _decode_fetch_partition_v17(data: bytes, at: int) -> tuple[FetchPartition, int]:
+    m = object.__new__(FetchPartition)
+    m.encoded = None
+    m.replica_directory_id = bytes(16)
+    m.high_watermark = 9223372036854775807
+    (
+        m.partition,
+        m.current_leader_epoch,
+        m.fetch_offset,
+        m.last_fetched_epoch,
+        m.log_start_offset,
+        m.partition_max_bytes,
+    ) = _iiqiqi.unpack_from(data, at)
+    at += 32
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        (m.replica_directory_id,) = _u.unpack(tagged[0])
+    return m, at
+
+
+def _encode_fetch_topic_v17(m: FetchTopic, write: Write) -> None:
+    write(_u.pack(m.topic_id))
+    write_older_array(m.partitions, _encode_fetch_partition_v17, write)
+    write(NO_TAGS)
+
+
+def _decode_fetch_topic_v17(data: bytes, at: int) -> tuple[FetchTopic, int]:
+    m = object.__new__(FetchTopic)
+    m.encoded = None
+    m.topic = ""
+    (m.topic_id,) = _u.unpack_from(data, at)
+    at += 16
+    m.partitions, at = read_array(_decode_fetch_partition_v17, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_fetch_request_v17(m: FetchRequest, write: Write) -> None:
+    write(_iiibii.pack(m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level, m.session_id, m.session_epoch))
+    write_older_array(m.topics, _encode_fetch_topic_v17, write)
+    write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
+    write(string(m.rack_id))
+    tagged: dict[int, bytes] = {}
+    if m.cluster_id is not None:
+        tagged[0] = string(m.cluster_id)
+    if m.replica_state is not None:
+        tagged[1] = joined(lambda write: _encode_replica_state_v15(required(m.replica_state), write))
+    write(tagged_fields(tagged))
+
+
+def _decode_fetch_request_v17(data: bytes, at: int) -> tuple[FetchRequest, int]:
+    m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_id = -1
+    m.replica_state = None
+    (
+        m.max_wait_ms,
+        m.min_bytes,
+        m.max_bytes,
+        m.isolation_level,
+        m.session_id,
+        m.session_epoch,
+    ) = _iiibii.unpack_from(data, at)
+    at += 21
+    m.topics, at = read_array(_decode_fetch_topic_v17, data, at)
+    m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
+    m.rack_id, at = read_string(data, at)
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        m.cluster_id = read_string(tagged[0], 0)[0]
+    if 1 in tagged:
+        m.replica_state = _decode_replica_state_v15(tagged[1], 0)[0]
+    return m, at
+
+
+def _encode_fetch_partition_v18(m: FetchPartition, write: Write) -> None:
+    write(
+        _iiqiqi.pack(
+            m.partition,
+            m.current_leader_epoch,
+            m.fetch_offset,
+            m.last_fetched_epoch,
+            m.log_start_offset,
+            m.partition_max_bytes,
+        )
+    )
+    tagged: dict[int, bytes] = {}
+    if m.replica_directory_id != bytes(16):
+        tagged[0] = _u.pack(m.replica_directory_id)
+    if m.high_watermark != 9223372036854775807:
+        tagged[1] = _q.pack(m.high_watermark)
+    write(tagged_fields(tagged))
+
+
+def _decode_fetch_partition_v18(data: bytes, at: int) -> tuple[FetchPartition, int]:
+    m = object.__new__(FetchPartition)
+    m.encoded = None
+    m.replica_directory_id = bytes(16)
+    m.high_watermark = 9223372036854775807
+    (
+        m.partition,
+        m.current_leader_epoch,
+        m.fetch_offset,
+        m.last_fetched_epoch,
+        m.log_start_offset,
+        m.partition_max_bytes,
+    ) = _iiqiqi.unpack_from(data, at)
+    at += 32
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        (m.replica_directory_id,) = _u.unpack(tagged[0])
+    if 1 in tagged:
+        (m.high_watermark,) = _q.unpack(tagged[1])
+    return m, at
+
+
+def _encode_fetch_topic_v18(m: FetchTopic, write: Write) -> None:
+    write(_u.pack(m.topic_id))
+    write_older_array(m.partitions, _encode_fetch_partition_v18, write)
+    write(NO_TAGS)
+
+
+def _decode_fetch_topic_v18(data: bytes, at: int) -> tuple[FetchTopic, int]:
+    m = object.__new__(FetchTopic)
+    m.encoded = None
+    m.topic = ""
+    (m.topic_id,) = _u.unpack_from(data, at)
+    at += 16
+    m.partitions, at = read_array(_decode_fetch_partition_v18, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_fetch_request_v18(m: FetchRequest, write: Write) -> None:
+    write(_iiibii.pack(m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level, m.session_id, m.session_epoch))
+    write_older_array(m.topics, _encode_fetch_topic_v18, write)
+    write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
+    write(string(m.rack_id))
+    tagged: dict[int, bytes] = {}
+    if m.cluster_id is not None:
+        tagged[0] = string(m.cluster_id)
+    if m.replica_state is not None:
+        tagged[1] = joined(lambda write: _encode_replica_state_v15(required(m.replica_state), write))
+    write(tagged_fields(tagged))
+
+
+def _decode_fetch_request_v18(data: bytes, at: int) -> tuple[FetchRequest, int]:
+    m = object.__new__(FetchRequest)
+    m.cluster_id = None
+    m.replica_id = -1
+    m.replica_state = None
+    (
+        m.max_wait_ms,
+        m.min_bytes,
+        m.max_bytes,
+        m.isolation_level,
+        m.session_id,
+        m.session_epoch,
+    ) = _iiibii.unpack_from(data, at)
+    at += 21
+    m.topics, at = read_array(_decode_fetch_topic_v18, data, at)
+    m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
+    m.rack_id, at = read_string(data, at)
+    tagged, at = read_tagged_fields(data, at)
+    if 0 in tagged:
+        m.cluster_id = read_string(tagged[0], 0)[0]
+    if 1 in tagged:
+        m.replica_state = _decode_replica_state_v15(tagged[1], 0)[0]
+    return m, at
+
+
+ReplicaState.LAYOUTS = {
+    15: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
+    16: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
+    17: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
+    18: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
+}
 FetchPartition.LAYOUTS = {
-    4: Layout(_encode_fetch_partition_v4, _decode_fetch_partition_v4),
+    0: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
+    1: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
+    2: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
+    3: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
+    4: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
     5: Layout(_encode_fetch_partition_v5, _decode_fetch_partition_v5),
     6: Layout(_encode_fetch_partition_v5, _decode_fetch_partition_v5),
     7: Layout(_encode_fetch_partition_v5, _decode_fetch_partition_v5),
@@ -422,9 +846,20 @@ FetchPartition.LAYOUTS = {
     10: Layout(_encode_fetch_partition_v9, _decode_fetch_partition_v9),
     11: Layout(_encode_fetch_partition_v9, _decode_fetch_partition_v9),
     12: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
+    13: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
+    14: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
+    15: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
+    16: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
+    17: Layout(_encode_fetch_partition_v17, _decode_fetch_partition_v17),
+    18: Layout(_encode_fetch_partition_v18, _decode_fetch_partition_v18),
 }
+FetchPartition.NEWEST_VERSION = 12
 FetchTopic.LAYOUTS = {
-    4: Layout(_encode_fetch_topic_v4, _decode_fetch_topic_v4),
+    0: Layout(_encode_fetch_topic_v0, _decode_fetch_topic_v0),
+    1: Layout(_encode_fetch_topic_v0, _decode_fetch_topic_v0),
+    2: Layout(_encode_fetch_topic_v0, _decode_fetch_topic_v0),
+    3: Layout(_encode_fetch_topic_v0, _decode_fetch_topic_v0),
+    4: Layout(_encode_fetch_topic_v0, _decode_fetch_topic_v0),
     5: Layout(_encode_fetch_topic_v5, _decode_fetch_topic_v5),
     6: Layout(_encode_fetch_topic_v5, _decode_fetch_topic_v5),
     7: Layout(_encode_fetch_topic_v5, _decode_fetch_topic_v5),
@@ -433,7 +868,14 @@ FetchTopic.LAYOUTS = {
     10: Layout(_encode_fetch_topic_v9, _decode_fetch_topic_v9),
     11: Layout(_encode_fetch_topic_v9, _decode_fetch_topic_v9),
     12: Layout(_encode_fetch_topic_v12, _decode_fetch_topic_v12),
+    13: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
+    14: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
+    15: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
+    16: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
+    17: Layout(_encode_fetch_topic_v17, _decode_fetch_topic_v17),
+    18: Layout(_encode_fetch_topic_v18, _decode_fetch_topic_v18),
 }
+FetchTopic.NEWEST_VERSION = 12
 ForgottenTopic.LAYOUTS = {
     7: Layout(_encode_forgotten_topic_v7, _decode_forgotten_topic_v7),
     8: Layout(_encode_forgotten_topic_v7, _decode_forgotten_topic_v7),
@@ -441,8 +883,19 @@ ForgottenTopic.LAYOUTS = {
     10: Layout(_encode_forgotten_topic_v7, _decode_forgotten_topic_v7),
     11: Layout(_encode_forgotten_topic_v7, _decode_forgotten_topic_v7),
     12: Layout(_encode_forgotten_topic_v12, _decode_forgotten_topic_v12),
+    13: Layout(_encode_forgotten_topic_v13, _decode_forgotten_topic_v13),
+    14: Layout(_encode_forgotten_topic_v13, _decode_forgotten_topic_v13),
+    15: Layout(_encode_forgotten_topic_v13, _decode_forgotten_topic_v13),
+    16: Layout(_encode_forgotten_topic_v13, _decode_forgotten_topic_v13),
+    17: Layout(_encode_forgotten_topic_v13, _decode_forgotten_topic_v13),
+    18: Layout(_encode_forgotten_topic_v13, _decode_forgotten_topic_v13),
 }
+ForgottenTopic.NEWEST_VERSION = 12
 FetchRequest.LAYOUTS = {
+    0: Layout(_encode_fetch_request_v0, _decode_fetch_request_v0),
+    1: Layout(_encode_fetch_request_v0, _decode_fetch_request_v0),
+    2: Layout(_encode_fetch_request_v0, _decode_fetch_request_v0),
+    3: Layout(_encode_fetch_request_v3, _decode_fetch_request_v3),
     4: Layout(_encode_fetch_request_v4, _decode_fetch_request_v4),
     5: Layout(_encode_fetch_request_v5, _decode_fetch_request_v5),
     6: Layout(_encode_fetch_request_v5, _decode_fetch_request_v5),
@@ -452,4 +905,10 @@ FetchRequest.LAYOUTS = {
     10: Layout(_encode_fetch_request_v9, _decode_fetch_request_v9),
     11: Layout(_encode_fetch_request_v11, _decode_fetch_request_v11),
     12: Layout(_encode_fetch_request_v12, _decode_fetch_request_v12),
+    13: Layout(_encode_fetch_request_v13, _decode_fetch_request_v13),
+    14: Layout(_encode_fetch_request_v13, _decode_fetch_request_v13),
+    15: Layout(_encode_fetch_request_v15, _decode_fetch_request_v15),
+    16: Layout(_encode_fetch_request_v15, _decode_fetch_request_v15),
+    17: Layout(_encode_fetch_request_v17, _decode_fetch_request_v17),
+    18: Layout(_encode_fetch_request_v18, _decode_fetch_request_v18),
 }

@@ -161,10 +161,12 @@ AlterableConfig.LAYOUTS = {
     0: Layout(_encode_alterable_config_v0, _decode_alterable_config_v0),
     1: Layout(_encode_alterable_config_v1, _decode_alterable_config_v1),
 }
+AlterableConfig.NEWEST_VERSION = 1
 AlterConfigsResource.LAYOUTS = {
     0: Layout(_encode_alter_configs_resource_v0, _decode_alter_configs_resource_v0),
     1: Layout(_encode_alter_configs_resource_v1, _decode_alter_configs_resource_v1),
 }
+AlterConfigsResource.NEWEST_VERSION = 1
 IncrementalAlterConfigsRequest.LAYOUTS = {
     0: Layout(_encode_incremental_alter_configs_request_v0, _decode_incremental_alter_configs_request_v0),
     1: Layout(_encode_incremental_alter_configs_request_v1, _decode_incremental_alter_configs_request_v1),

@@ -126,6 +126,7 @@ AlterConfigsResourceResponse.LAYOUTS = {
     0: Layout(_encode_alter_configs_resource_response_v0, _decode_alter_configs_resource_response_v0),
     1: Layout(_encode_alter_configs_resource_response_v1, _decode_alter_configs_resource_response_v1),
 }
+AlterConfigsResourceResponse.NEWEST_VERSION = 1
 IncrementalAlterConfigsResponse.LAYOUTS = {
     0: Layout(_encode_incremental_alter_configs_response_v0, _decode_incremental_alter_configs_response_v0),
     1: Layout(_encode_incremental_alter_configs_response_v1, _decode_incremental_alter_configs_response_v1),

@@ -547,6 +547,7 @@ LeaderAndIsrPartitionState.LAYOUTS = {
     6: Layout(_encode_leader_and_isr_partition_state_v6, _decode_leader_and_isr_partition_state_v6),
     7: Layout(_encode_leader_and_isr_partition_state_v6, _decode_leader_and_isr_partition_state_v6),
 }
+LeaderAndIsrPartitionState.NEWEST_VERSION = 7
 LeaderAndIsrTopicState.LAYOUTS = {
     2: Layout(_encode_leader_and_isr_topic_state_v2, _decode_leader_and_isr_topic_state_v2),
     3: Layout(_encode_leader_and_isr_topic_state_v3, _decode_leader_and_isr_topic_state_v3),
@@ -555,6 +556,7 @@ LeaderAndIsrTopicState.LAYOUTS = {
     6: Layout(_encode_leader_and_isr_topic_state_v6, _decode_leader_and_isr_topic_state_v6),
     7: Layout(_encode_leader_and_isr_topic_state_v7, _decode_leader_and_isr_topic_state_v7),
 }
+LeaderAndIsrTopicState.NEWEST_VERSION = 7
 LeaderAndIsrLiveLeader.LAYOUTS = {
     0: Layout(_encode_leader_and_isr_live_leader_v0, _decode_leader_and_isr_live_leader_v0),
     1: Layout(_encode_leader_and_isr_live_leader_v0, _decode_leader_and_isr_live_leader_v0),
@@ -565,6 +567,7 @@ LeaderAndIsrLiveLeader.LAYOUTS = {
     6: Layout(_encode_leader_and_isr_live_leader_v4, _decode_leader_and_isr_live_leader_v4),
     7: Layout(_encode_leader_and_isr_live_leader_v4, _decode_leader_and_isr_live_leader_v4),
 }
+LeaderAndIsrLiveLeader.NEWEST_VERSION = 7
 LeaderAndIsrRequest.LAYOUTS = {
     0: Layout(_encode_leader_and_isr_request_v0, _decode_leader_and_isr_request_v0),
     1: Layout(_encode_leader_and_isr_request_v1, _decode_leader_and_isr_request_v1),

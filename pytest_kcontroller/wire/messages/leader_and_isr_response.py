@@ -167,11 +167,13 @@ LeaderAndIsrPartitionError.LAYOUTS = {
     6: Layout(_encode_leader_and_isr_partition_error_v5, _decode_leader_and_isr_partition_error_v5),
     7: Layout(_encode_leader_and_isr_partition_error_v5, _decode_leader_and_isr_partition_error_v5),
 }
+LeaderAndIsrPartitionError.NEWEST_VERSION = 7
 LeaderAndIsrTopicError.LAYOUTS = {
     5: Layout(_encode_leader_and_isr_topic_error_v5, _decode_leader_and_isr_topic_error_v5),
     6: Layout(_encode_leader_and_isr_topic_error_v5, _decode_leader_and_isr_topic_error_v5),
     7: Layout(_encode_leader_and_isr_topic_error_v5, _decode_leader_and_isr_topic_error_v5),
 }
+LeaderAndIsrTopicError.NEWEST_VERSION = 7
 LeaderAndIsrResponse.LAYOUTS = {
     0: Layout(_encode_leader_and_isr_response_v0, _decode_leader_and_isr_response_v0),
     1: Layout(_encode_leader_and_isr_response_v0, _decode_leader_and_isr_response_v0),

@@ -111,6 +111,7 @@ ListedGroup.LAYOUTS = {
     4: Layout(_encode_listed_group_v4, _decode_listed_group_v4),
     5: Layout(_encode_listed_group_v5, _decode_listed_group_v5),
 }
+ListedGroup.NEWEST_VERSION = 5
 ListGroupsResponse.LAYOUTS = {
     4: Layout(_encode_list_groups_response_v4, _decode_list_groups_response_v4),
     5: Layout(_encode_list_groups_response_v5, _decode_list_groups_response_v5),

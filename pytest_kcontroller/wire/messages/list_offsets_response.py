@@ -9,6 +9,7 @@ from struct import Struct
 from pytest_kcontroller.wire.message import Entry, Layout, Response, Write
 from pytest_kcontroller.wire.primitives import (
     NO_TAGS,
+    Numbers,
     plain_string,
     read_array,
     read_plain_array,
@@ -21,9 +22,11 @@ from pytest_kcontroller.wire.primitives import (
 )
 
 _i = Struct(">i")
+_ih = Struct(">ih")
 _ihqq = Struct(">ihqq")
 _ihqqi = Struct(">ihqqi")
 _ihqqiB = Struct(">ihqqiB")
+_int64s = Numbers("q")
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
@@ -32,6 +35,7 @@ class ListOffsetsPartitionResponse(Entry):
 
     partition_index: int
     error_code: int
+    old_style_offsets: tuple[int, ...] = ()
     timestamp: int = -1
     offset: int = -1
     leader_epoch: int = -1
@@ -54,6 +58,47 @@ class ListOffsetsResponse(Response):
     topics: list[ListOffsetsTopicResponse]
 
 
+def _encode_list_offsets_partition_response_v0(m: ListOffsetsPartitionResponse, write: Write) -> None:
+    write(_ih.pack(m.partition_index, m.error_code))
+    write(_int64s.plain_encode(m.old_style_offsets))
+
+
+def _decode_list_offsets_partition_response_v0(data: bytes, at: int) -> tuple[ListOffsetsPartitionResponse, int]:
+    m = object.__new__(ListOffsetsPartitionResponse)
+    m.encoded = None
+    m.timestamp = -1
+    m.offset = -1
+    m.leader_epoch = -1
+    m.partition_index, m.error_code = _ih.unpack_from(data, at)
+    at += 6
+    m.old_style_offsets, at = _int64s.plain_read(data, at)
+    return m, at
+
+
+def _encode_list_offsets_topic_response_v0(m: ListOffsetsTopicResponse, write: Write) -> None:
+    write(plain_string(m.name))
+    write_plain_array(m.partitions, _encode_list_offsets_partition_response_v0, write)
+
+
+def _decode_list_offsets_topic_response_v0(data: bytes, at: int) -> tuple[ListOffsetsTopicResponse, int]:
+    m = object.__new__(ListOffsetsTopicResponse)
+    m.encoded = None
+    m.name, at = read_plain_string(data, at)
+    m.partitions, at = read_plain_array(_decode_list_offsets_partition_response_v0, data, at)
+    return m, at
+
+
+def _encode_list_offsets_response_v0(m: ListOffsetsResponse, write: Write) -> None:
+    write_plain_array(m.topics, _encode_list_offsets_topic_response_v0, write)
+
+
+def _decode_list_offsets_response_v0(data: bytes, at: int) -> tuple[ListOffsetsResponse, int]:
+    m = object.__new__(ListOffsetsResponse)
+    m.throttle_time_ms = 0
+    m.topics, at = read_plain_array(_decode_list_offsets_topic_response_v0, data, at)
+    return m, at
+
+
 def _encode_list_offsets_partition_response_v1(m: ListOffsetsPartitionResponse, write: Write) -> None:
     write(_ihqq.pack(m.partition_index, m.error_code, m.timestamp, m.offset))
 
@@ -61,6 +106,7 @@ def _encode_list_offsets_partition_response_v1(m: ListOffsetsPartitionResponse, 
 def _decode_list_offsets_partition_response_v1(data: bytes, at: int) -> tuple[ListOffsetsPartitionResponse, int]:
     m = object.__new__(ListOffsetsPartitionResponse)
     m.encoded = None
+    m.old_style_offsets = ()
     m.leader_epoch = -1
     m.partition_index, m.error_code, m.timestamp, m.offset = _ihqq.unpack_from(data, at)
     at += 22
@@ -111,6 +157,7 @@ def _encode_list_offsets_partition_response_v4(m: ListOffsetsPartitionResponse, 
 def _decode_list_offsets_partition_response_v4(data: bytes, at: int) -> tuple[ListOffsetsPartitionResponse, int]:
     m = object.__new__(ListOffsetsPartitionResponse)
     m.encoded = None
+    m.old_style_offsets = ()
     m.partition_index, m.error_code, m.timestamp, m.offset, m.leader_epoch = _ihqqi.unpack_from(data, at)
     at += 26
     return m, at
@@ -149,6 +196,7 @@ def _encode_list_offsets_partition_response_v6(m: ListOffsetsPartitionResponse, 
 def _decode_list_offsets_partition_response_v6(data: bytes, at: int) -> tuple[ListOffsetsPartitionResponse, int]:
     m = object.__new__(ListOffsetsPartitionResponse)
     m.encoded = None
+    m.old_style_offsets = ()
     m.partition_index, m.error_code, m.timestamp, m.offset, m.leader_epoch, tags = _ihqqiB.unpack_from(data, at)
     at = at + 27 if tags == 0 else skip_tagged_fields(data, at + 26)
     return m, at
@@ -185,6 +233,7 @@ def _decode_list_offsets_response_v6(data: bytes, at: int) -> tuple[ListOffsetsR
 
 
 ListOffsetsPartitionResponse.LAYOUTS = {
+    0: Layout(_encode_list_offsets_partition_response_v0, _decode_list_offsets_partition_response_v0),
     1: Layout(_encode_list_offsets_partition_response_v1, _decode_list_offsets_partition_response_v1),
     2: Layout(_encode_list_offsets_partition_response_v1, _decode_list_offsets_partition_response_v1),
     3: Layout(_encode_list_offsets_partition_response_v1, _decode_list_offsets_partition_response_v1),
@@ -192,8 +241,14 @@ ListOffsetsPartitionResponse.LAYOUTS = {
     5: Layout(_encode_list_offsets_partition_response_v4, _decode_list_offsets_partition_response_v4),
     6: Layout(_encode_list_offsets_partition_response_v6, _decode_list_offsets_partition_response_v6),
     7: Layout(_encode_list_offsets_partition_response_v6, _decode_list_offsets_partition_response_v6),
+    8: Layout(_encode_list_offsets_partition_response_v6, _decode_list_offsets_partition_response_v6),
+    9: Layout(_encode_list_offsets_partition_response_v6, _decode_list_offsets_partition_response_v6),
+    10: Layout(_encode_list_offsets_partition_response_v6, _decode_list_offsets_partition_response_v6),
+    11: Layout(_encode_list_offsets_partition_response_v6, _decode_list_offsets_partition_response_v6),
 }
+ListOffsetsPartitionResponse.NEWEST_VERSION = 7
 ListOffsetsTopicResponse.LAYOUTS = {
+    0: Layout(_encode_list_offsets_topic_response_v0, _decode_list_offsets_topic_response_v0),
     1: Layout(_encode_list_offsets_topic_response_v1, _decode_list_offsets_topic_response_v1),
     2: Layout(_encode_list_offsets_topic_response_v1, _decode_list_offsets_topic_response_v1),
     3: Layout(_encode_list_offsets_topic_response_v1, _decode_list_offsets_topic_response_v1),
@@ -201,8 +256,14 @@ ListOffsetsTopicResponse.LAYOUTS = {
     5: Layout(_encode_list_offsets_topic_response_v4, _decode_list_offsets_topic_response_v4),
     6: Layout(_encode_list_offsets_topic_response_v6, _decode_list_offsets_topic_response_v6),
     7: Layout(_encode_list_offsets_topic_response_v6, _decode_list_offsets_topic_response_v6),
+    8: Layout(_encode_list_offsets_topic_response_v6, _decode_list_offsets_topic_response_v6),
+    9: Layout(_encode_list_offsets_topic_response_v6, _decode_list_offsets_topic_response_v6),
+    10: Layout(_encode_list_offsets_topic_response_v6, _decode_list_offsets_topic_response_v6),
+    11: Layout(_encode_list_offsets_topic_response_v6, _decode_list_offsets_topic_response_v6),
 }
+ListOffsetsTopicResponse.NEWEST_VERSION = 7
 ListOffsetsResponse.LAYOUTS = {
+    0: Layout(_encode_list_offsets_response_v0, _decode_list_offsets_response_v0),
     1: Layout(_encode_list_offsets_response_v1, _decode_list_offsets_response_v1),
     2: Layout(_encode_list_offsets_response_v2, _decode_list_offsets_response_v2),
     3: Layout(_encode_list_offsets_response_v2, _decode_list_offsets_response_v2),
@@ -210,4 +271,8 @@ ListOffsetsResponse.LAYOUTS = {
     5: Layout(_encode_list_offsets_response_v4, _decode_list_offsets_response_v4),
     6: Layout(_encode_list_offsets_response_v6, _decode_list_offsets_response_v6),
     7: Layout(_encode_list_offsets_response_v6, _decode_list_offsets_response_v6),
+    8: Layout(_encode_list_offsets_response_v6, _decode_list_offsets_response_v6),
+    9: Layout(_encode_list_offsets_response_v6, _decode_list_offsets_response_v6),
+    10: Layout(_encode_list_offsets_response_v6, _decode_list_offsets_response_v6),
+    11: Layout(_encode_list_offsets_response_v6, _decode_list_offsets_response_v6),
 }

@@ -87,6 +87,7 @@ def _decode_list_partition_reassignments_request_v0(
 ListPartitionReassignmentsTopics.LAYOUTS = {
     0: Layout(_encode_list_partition_reassignments_topics_v0, _decode_list_partition_reassignments_topics_v0),
 }
+ListPartitionReassignmentsTopics.NEWEST_VERSION = 0
 ListPartitionReassignmentsRequest.LAYOUTS = {
     0: Layout(_encode_list_partition_reassignments_request_v0, _decode_list_partition_reassignments_request_v0),
 }

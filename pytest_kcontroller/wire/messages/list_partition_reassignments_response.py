@@ -114,9 +114,11 @@ def _decode_list_partition_reassignments_response_v0(
 OngoingPartitionReassignment.LAYOUTS = {
     0: Layout(_encode_ongoing_partition_reassignment_v0, _decode_ongoing_partition_reassignment_v0),
 }
+OngoingPartitionReassignment.NEWEST_VERSION = 0
 OngoingTopicReassignment.LAYOUTS = {
     0: Layout(_encode_ongoing_topic_reassignment_v0, _decode_ongoing_topic_reassignment_v0),
 }
+OngoingTopicReassignment.NEWEST_VERSION = 0
 ListPartitionReassignmentsResponse.LAYOUTS = {
     0: Layout(_encode_list_partition_reassignments_response_v0, _decode_list_partition_reassignments_response_v0),
 }

@@ -273,7 +273,9 @@ MetadataRequestTopic.LAYOUTS = {
     10: Layout(_encode_metadata_request_topic_v10, _decode_metadata_request_topic_v10),
     11: Layout(_encode_metadata_request_topic_v10, _decode_metadata_request_topic_v10),
     12: Layout(_encode_metadata_request_topic_v10, _decode_metadata_request_topic_v10),
+    13: Layout(_encode_metadata_request_topic_v10, _decode_metadata_request_topic_v10),
 }
+MetadataRequestTopic.NEWEST_VERSION = 12
 MetadataRequest.LAYOUTS = {
     0: Layout(_encode_metadata_request_v0, _decode_metadata_request_v0),
     1: Layout(_encode_metadata_request_v1, _decode_metadata_request_v1),
@@ -288,4 +290,5 @@ MetadataRequest.LAYOUTS = {
     10: Layout(_encode_metadata_request_v10, _decode_metadata_request_v10),
     11: Layout(_encode_metadata_request_v11, _decode_metadata_request_v11),
     12: Layout(_encode_metadata_request_v11, _decode_metadata_request_v11),
+    13: Layout(_encode_metadata_request_v11, _decode_metadata_request_v11),
 }

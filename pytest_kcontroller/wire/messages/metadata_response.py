@@ -28,6 +28,7 @@ from pytest_kcontroller.wire.primitives import (
 )
 
 _h = Struct(">h")
+_hB = Struct(">hB")
 _hii = Struct(">hii")
 _hiii = Struct(">hiii")
 _i = Struct(">i")
@@ -83,6 +84,7 @@ class MetadataResponse(Response):
     controller_id: int = -1
     topics: list[MetadataResponseTopic]
     cluster_authorized_operations: int = -2147483648
+    error_code: int = 0
 
 
 def _encode_metadata_response_broker_v0(m: MetadataResponseBroker, write: Write) -> None:
@@ -151,6 +153,7 @@ def _decode_metadata_response_v0(data: bytes, at: int) -> tuple[MetadataResponse
     m.cluster_id = None
     m.controller_id = -1
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v0, data, at)
     m.topics, at = read_plain_array(_decode_metadata_response_topic_v0, data, at)
     return m, at
@@ -210,6 +213,7 @@ def _decode_metadata_response_v1(data: bytes, at: int) -> tuple[MetadataResponse
     m.throttle_time_ms = 0
     m.cluster_id = None
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v1, data, at)
     (m.controller_id,) = _i.unpack_from(data, at)
     at += 4
@@ -231,6 +235,7 @@ def _decode_metadata_response_v2(data: bytes, at: int) -> tuple[MetadataResponse
     m = object.__new__(MetadataResponse)
     m.throttle_time_ms = 0
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v1, data, at)
     m.cluster_id, at = read_plain_nullable(NULL_STRING, read_plain_string, data, at)
     (m.controller_id,) = _i.unpack_from(data, at)
@@ -253,6 +258,7 @@ def _encode_metadata_response_v3(m: MetadataResponse, write: Write) -> None:
 def _decode_metadata_response_v3(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v1, data, at)
@@ -317,6 +323,7 @@ def _encode_metadata_response_v5(m: MetadataResponse, write: Write) -> None:
 def _decode_metadata_response_v5(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v1, data, at)
@@ -380,6 +387,7 @@ def _encode_metadata_response_v7(m: MetadataResponse, write: Write) -> None:
 def _decode_metadata_response_v7(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v1, data, at)
@@ -427,6 +435,7 @@ def _encode_metadata_response_v8(m: MetadataResponse, write: Write) -> None:
 
 def _decode_metadata_response_v8(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_plain_array(_decode_metadata_response_broker_v1, data, at)
@@ -520,6 +529,7 @@ def _encode_metadata_response_v9(m: MetadataResponse, write: Write) -> None:
 
 def _decode_metadata_response_v9(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_array(_decode_metadata_response_broker_v9, data, at)
@@ -568,6 +578,7 @@ def _encode_metadata_response_v10(m: MetadataResponse, write: Write) -> None:
 
 def _decode_metadata_response_v10(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_array(_decode_metadata_response_broker_v9, data, at)
@@ -595,6 +606,7 @@ def _encode_metadata_response_v11(m: MetadataResponse, write: Write) -> None:
 def _decode_metadata_response_v11(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_array(_decode_metadata_response_broker_v9, data, at)
@@ -646,6 +658,7 @@ def _encode_metadata_response_v12(m: MetadataResponse, write: Write) -> None:
 def _decode_metadata_response_v12(data: bytes, at: int) -> tuple[MetadataResponse, int]:
     m = object.__new__(MetadataResponse)
     m.cluster_authorized_operations = -2147483648
+    m.error_code = 0
     (m.throttle_time_ms,) = _i.unpack_from(data, at)
     at += 4
     m.brokers, at = read_array(_decode_metadata_response_broker_v9, data, at)
@@ -654,6 +667,58 @@ def _decode_metadata_response_v12(data: bytes, at: int) -> tuple[MetadataRespons
     at += 4
     m.topics, at = read_array(_decode_metadata_response_topic_v12, data, at)
     at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_metadata_response_topic_v13(m: MetadataResponseTopic, write: Write) -> None:
+    write(_h.pack(m.error_code))
+    if m.name is None:
+        write(NULL)
+    else:
+        write(string(m.name))
+    write(_ut.pack(m.topic_id, m.is_internal))
+    write_older_array(m.partitions, _encode_metadata_response_partition_v9, write)
+    write(_iB.pack(m.topic_authorized_operations, 0))
+
+
+def _decode_metadata_response_topic_v13(data: bytes, at: int) -> tuple[MetadataResponseTopic, int]:
+    m = object.__new__(MetadataResponseTopic)
+    m.encoded = None
+    (m.error_code,) = _h.unpack_from(data, at)
+    at += 2
+    m.name, at = read_nullable(read_string, data, at)
+    m.topic_id, m.is_internal = _ut.unpack_from(data, at)
+    at += 17
+    m.partitions, at = read_array(_decode_metadata_response_partition_v9, data, at)
+    m.topic_authorized_operations, tags = _iB.unpack_from(data, at)
+    at = at + 5 if tags == 0 else skip_tagged_fields(data, at + 4)
+    return m, at
+
+
+def _encode_metadata_response_v13(m: MetadataResponse, write: Write) -> None:
+    write(_i.pack(m.throttle_time_ms))
+    write_older_array(m.brokers, _encode_metadata_response_broker_v9, write)
+    if m.cluster_id is None:
+        write(NULL)
+    else:
+        write(string(m.cluster_id))
+    write(_i.pack(m.controller_id))
+    write_older_array(m.topics, _encode_metadata_response_topic_v13, write)
+    write(_hB.pack(m.error_code, 0))
+
+
+def _decode_metadata_response_v13(data: bytes, at: int) -> tuple[MetadataResponse, int]:
+    m = object.__new__(MetadataResponse)
+    m.cluster_authorized_operations = -2147483648
+    (m.throttle_time_ms,) = _i.unpack_from(data, at)
+    at += 4
+    m.brokers, at = read_array(_decode_metadata_response_broker_v9, data, at)
+    m.cluster_id, at = read_nullable(read_string, data, at)
+    (m.controller_id,) = _i.unpack_from(data, at)
+    at += 4
+    m.topics, at = read_array(_decode_metadata_response_topic_v13, data, at)
+    m.error_code, tags = _hB.unpack_from(data, at)
+    at = at + 3 if tags == 0 else skip_tagged_fields(data, at + 2)
     return m, at
 
 
@@ -671,7 +736,9 @@ MetadataResponseBroker.LAYOUTS = {
     10: Layout(_encode_metadata_response_broker_v9, _decode_metadata_response_broker_v9),
     11: Layout(_encode_metadata_response_broker_v9, _decode_metadata_response_broker_v9),
     12: Layout(_encode_metadata_response_broker_v9, _decode_metadata_response_broker_v9),
+    13: Layout(_encode_metadata_response_broker_v9, _decode_metadata_response_broker_v9),
 }
+MetadataResponseBroker.NEWEST_VERSION = 12
 MetadataResponsePartition.LAYOUTS = {
     0: Layout(_encode_metadata_response_partition_v0, _decode_metadata_response_partition_v0),
     1: Layout(_encode_metadata_response_partition_v0, _decode_metadata_response_partition_v0),
@@ -686,7 +753,9 @@ MetadataResponsePartition.LAYOUTS = {
     10: Layout(_encode_metadata_response_partition_v9, _decode_metadata_response_partition_v9),
     11: Layout(_encode_metadata_response_partition_v9, _decode_metadata_response_partition_v9),
     12: Layout(_encode_metadata_response_partition_v9, _decode_metadata_response_partition_v9),
+    13: Layout(_encode_metadata_response_partition_v9, _decode_metadata_response_partition_v9),
 }
+MetadataResponsePartition.NEWEST_VERSION = 12
 MetadataResponseTopic.LAYOUTS = {
     0: Layout(_encode_metadata_response_topic_v0, _decode_metadata_response_topic_v0),
     1: Layout(_encode_metadata_response_topic_v1, _decode_metadata_response_topic_v1),
@@ -701,7 +770,9 @@ MetadataResponseTopic.LAYOUTS = {
     10: Layout(_encode_metadata_response_topic_v10, _decode_metadata_response_topic_v10),
     11: Layout(_encode_metadata_response_topic_v10, _decode_metadata_response_topic_v10),
     12: Layout(_encode_metadata_response_topic_v12, _decode_metadata_response_topic_v12),
+    13: Layout(_encode_metadata_response_topic_v13, _decode_metadata_response_topic_v13),
 }
+MetadataResponseTopic.NEWEST_VERSION = 12
 MetadataResponse.LAYOUTS = {
     0: Layout(_encode_metadata_response_v0, _decode_metadata_response_v0),
     1: Layout(_encode_metadata_response_v1, _decode_metadata_response_v1),
@@ -716,4 +787,5 @@ MetadataResponse.LAYOUTS = {
     10: Layout(_encode_metadata_response_v10, _decode_metadata_response_v10),
     11: Layout(_encode_metadata_response_v11, _decode_metadata_response_v11),
     12: Layout(_encode_metadata_response_v12, _decode_metadata_response_v12),
+    13: Layout(_encode_metadata_response_v13, _decode_metadata_response_v13),
 }

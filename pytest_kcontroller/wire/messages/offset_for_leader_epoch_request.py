@@ -148,11 +148,13 @@ OffsetForLeaderPartition.LAYOUTS = {
     3: Layout(_encode_offset_for_leader_partition_v2, _decode_offset_for_leader_partition_v2),
     4: Layout(_encode_offset_for_leader_partition_v4, _decode_offset_for_leader_partition_v4),
 }
+OffsetForLeaderPartition.NEWEST_VERSION = 4
 OffsetForLeaderTopic.LAYOUTS = {
     2: Layout(_encode_offset_for_leader_topic_v2, _decode_offset_for_leader_topic_v2),
     3: Layout(_encode_offset_for_leader_topic_v2, _decode_offset_for_leader_topic_v2),
     4: Layout(_encode_offset_for_leader_topic_v4, _decode_offset_for_leader_topic_v4),
 }
+OffsetForLeaderTopic.NEWEST_VERSION = 4
 OffsetForLeaderEpochRequest.LAYOUTS = {
     2: Layout(_encode_offset_for_leader_epoch_request_v2, _decode_offset_for_leader_epoch_request_v2),
     3: Layout(_encode_offset_for_leader_epoch_request_v3, _decode_offset_for_leader_epoch_request_v3),

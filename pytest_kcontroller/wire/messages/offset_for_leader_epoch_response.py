@@ -137,11 +137,13 @@ EpochEndOffset.LAYOUTS = {
     3: Layout(_encode_epoch_end_offset_v2, _decode_epoch_end_offset_v2),
     4: Layout(_encode_epoch_end_offset_v4, _decode_epoch_end_offset_v4),
 }
+EpochEndOffset.NEWEST_VERSION = 4
 OffsetForLeaderTopicResult.LAYOUTS = {
     2: Layout(_encode_offset_for_leader_topic_result_v2, _decode_offset_for_leader_topic_result_v2),
     3: Layout(_encode_offset_for_leader_topic_result_v2, _decode_offset_for_leader_topic_result_v2),
     4: Layout(_encode_offset_for_leader_topic_result_v4, _decode_offset_for_leader_topic_result_v4),
 }
+OffsetForLeaderTopicResult.NEWEST_VERSION = 4
 OffsetForLeaderEpochResponse.LAYOUTS = {
     2: Layout(_encode_offset_for_leader_epoch_response_v2, _decode_offset_for_leader_epoch_response_v2),
     3: Layout(_encode_offset_for_leader_epoch_response_v2, _decode_offset_for_leader_epoch_response_v2),

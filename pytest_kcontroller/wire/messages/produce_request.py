@@ -25,6 +25,7 @@ from pytest_kcontroller.wire.primitives import (
     skip_tagged_fields,
     string,
     write_array,
+    write_older_array,
     write_plain_array,
     write_plain_records,
     write_records,
@@ -32,6 +33,7 @@ from pytest_kcontroller.wire.primitives import (
 
 _hi = Struct(">hi")
 _i = Struct(">i")
+_u = Struct(">16s")
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
@@ -46,7 +48,8 @@ class PartitionProduceData(Entry):
 class TopicProduceData(Entry):
     """A struct of the Produce API."""
 
-    name: str
+    name: str = ""
+    topic_id: bytes = bytes(16)
     partition_data: list[PartitionProduceData]
 
 
@@ -86,6 +89,7 @@ def _encode_topic_produce_data_v0(m: TopicProduceData, write: Write) -> None:
 def _decode_topic_produce_data_v0(data: bytes, at: int) -> tuple[TopicProduceData, int]:
     m = object.__new__(TopicProduceData)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.name, at = read_plain_string(data, at)
     m.partition_data, at = read_plain_array(_decode_partition_produce_data_v0, data, at)
     return m, at
@@ -151,6 +155,7 @@ def _encode_topic_produce_data_v9(m: TopicProduceData, write: Write) -> None:
 def _decode_topic_produce_data_v9(data: bytes, at: int) -> tuple[TopicProduceData, int]:
     m = object.__new__(TopicProduceData)
     m.encoded = None
+    m.topic_id = bytes(16)
     m.name, at = read_string(data, at)
     m.partition_data, at = read_array(_decode_partition_produce_data_v9, data, at)
     at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
@@ -177,6 +182,43 @@ def _decode_produce_request_v9(data: bytes, at: int) -> tuple[ProduceRequest, in
     return m, at
 
 
+def _encode_topic_produce_data_v13(m: TopicProduceData, write: Write) -> None:
+    write(_u.pack(m.topic_id))
+    write_older_array(m.partition_data, _encode_partition_produce_data_v9, write)
+    write(NO_TAGS)
+
+
+def _decode_topic_produce_data_v13(data: bytes, at: int) -> tuple[TopicProduceData, int]:
+    m = object.__new__(TopicProduceData)
+    m.encoded = None
+    m.name = ""
+    (m.topic_id,) = _u.unpack_from(data, at)
+    at += 16
+    m.partition_data, at = read_array(_decode_partition_produce_data_v9, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_produce_request_v13(m: ProduceRequest, write: Write) -> None:
+    if m.transactional_id is None:
+        write(NULL)
+    else:
+        write(string(m.transactional_id))
+    write(_hi.pack(m.acks, m.timeout_ms))
+    write_older_array(m.topic_data, _encode_topic_produce_data_v13, write)
+    write(NO_TAGS)
+
+
+def _decode_produce_request_v13(data: bytes, at: int) -> tuple[ProduceRequest, int]:
+    m = object.__new__(ProduceRequest)
+    m.transactional_id, at = read_nullable(read_string, data, at)
+    m.acks, m.timeout_ms = _hi.unpack_from(data, at)
+    at += 6
+    m.topic_data, at = read_array(_decode_topic_produce_data_v13, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
 PartitionProduceData.LAYOUTS = {
     0: Layout(_encode_partition_produce_data_v0, _decode_partition_produce_data_v0),
     1: Layout(_encode_partition_produce_data_v0, _decode_partition_produce_data_v0),
@@ -188,7 +230,12 @@ PartitionProduceData.LAYOUTS = {
     7: Layout(_encode_partition_produce_data_v0, _decode_partition_produce_data_v0),
     8: Layout(_encode_partition_produce_data_v0, _decode_partition_produce_data_v0),
     9: Layout(_encode_partition_produce_data_v9, _decode_partition_produce_data_v9),
+    10: Layout(_encode_partition_produce_data_v9, _decode_partition_produce_data_v9),
+    11: Layout(_encode_partition_produce_data_v9, _decode_partition_produce_data_v9),
+    12: Layout(_encode_partition_produce_data_v9, _decode_partition_produce_data_v9),
+    13: Layout(_encode_partition_produce_data_v9, _decode_partition_produce_data_v9),
 }
+PartitionProduceData.NEWEST_VERSION = 9
 TopicProduceData.LAYOUTS = {
     0: Layout(_encode_topic_produce_data_v0, _decode_topic_produce_data_v0),
     1: Layout(_encode_topic_produce_data_v0, _decode_topic_produce_data_v0),
@@ -200,7 +247,12 @@ TopicProduceData.LAYOUTS = {
     7: Layout(_encode_topic_produce_data_v0, _decode_topic_produce_data_v0),
     8: Layout(_encode_topic_produce_data_v0, _decode_topic_produce_data_v0),
     9: Layout(_encode_topic_produce_data_v9, _decode_topic_produce_data_v9),
+    10: Layout(_encode_topic_produce_data_v9, _decode_topic_produce_data_v9),
+    11: Layout(_encode_topic_produce_data_v9, _decode_topic_produce_data_v9),
+    12: Layout(_encode_topic_produce_data_v9, _decode_topic_produce_data_v9),
+    13: Layout(_encode_topic_produce_data_v13, _decode_topic_produce_data_v13),
 }
+TopicProduceData.NEWEST_VERSION = 9
 ProduceRequest.LAYOUTS = {
     0: Layout(_encode_produce_request_v0, _decode_produce_request_v0),
     1: Layout(_encode_produce_request_v0, _decode_produce_request_v0),
@@ -212,4 +264,8 @@ ProduceRequest.LAYOUTS = {
     7: Layout(_encode_produce_request_v3, _decode_produce_request_v3),
     8: Layout(_encode_produce_request_v3, _decode_produce_request_v3),
     9: Layout(_encode_produce_request_v9, _decode_produce_request_v9),
+    10: Layout(_encode_produce_request_v9, _decode_produce_request_v9),
+    11: Layout(_encode_produce_request_v9, _decode_produce_request_v9),
+    12: Layout(_encode_produce_request_v9, _decode_produce_request_v9),
+    13: Layout(_encode_produce_request_v13, _decode_produce_request_v13),
 }

@@ -263,10 +263,12 @@ StopReplicaPartitionState.LAYOUTS = {
     3: Layout(_encode_stop_replica_partition_state_v3, _decode_stop_replica_partition_state_v3),
     4: Layout(_encode_stop_replica_partition_state_v3, _decode_stop_replica_partition_state_v3),
 }
+StopReplicaPartitionState.NEWEST_VERSION = 4
 StopReplicaTopicState.LAYOUTS = {
     3: Layout(_encode_stop_replica_topic_state_v3, _decode_stop_replica_topic_state_v3),
     4: Layout(_encode_stop_replica_topic_state_v4, _decode_stop_replica_topic_state_v4),
 }
+StopReplicaTopicState.NEWEST_VERSION = 4
 StopReplicaRequest.LAYOUTS = {
     0: Layout(_encode_stop_replica_request_v0, _decode_stop_replica_request_v0),
     1: Layout(_encode_stop_replica_request_v1, _decode_stop_replica_request_v1),

@@ -106,6 +106,7 @@ StopReplicaPartitionError.LAYOUTS = {
     3: Layout(_encode_stop_replica_partition_error_v2, _decode_stop_replica_partition_error_v2),
     4: Layout(_encode_stop_replica_partition_error_v2, _decode_stop_replica_partition_error_v2),
 }
+StopReplicaPartitionError.NEWEST_VERSION = 4
 StopReplicaResponse.LAYOUTS = {
     0: Layout(_encode_stop_replica_response_v0, _decode_stop_replica_response_v0),
     1: Layout(_encode_stop_replica_response_v0, _decode_stop_replica_response_v0),

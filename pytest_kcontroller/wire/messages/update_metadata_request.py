@@ -483,12 +483,14 @@ UpdateMetadataPartitionState.LAYOUTS = {
     7: Layout(_encode_update_metadata_partition_state_v6, _decode_update_metadata_partition_state_v6),
     8: Layout(_encode_update_metadata_partition_state_v6, _decode_update_metadata_partition_state_v6),
 }
+UpdateMetadataPartitionState.NEWEST_VERSION = 8
 UpdateMetadataTopicState.LAYOUTS = {
     5: Layout(_encode_update_metadata_topic_state_v5, _decode_update_metadata_topic_state_v5),
     6: Layout(_encode_update_metadata_topic_state_v6, _decode_update_metadata_topic_state_v6),
     7: Layout(_encode_update_metadata_topic_state_v7, _decode_update_metadata_topic_state_v7),
     8: Layout(_encode_update_metadata_topic_state_v8, _decode_update_metadata_topic_state_v8),
 }
+UpdateMetadataTopicState.NEWEST_VERSION = 8
 UpdateMetadataEndpoint.LAYOUTS = {
     3: Layout(_encode_update_metadata_endpoint_v3, _decode_update_metadata_endpoint_v3),
     4: Layout(_encode_update_metadata_endpoint_v3, _decode_update_metadata_endpoint_v3),
@@ -497,6 +499,7 @@ UpdateMetadataEndpoint.LAYOUTS = {
     7: Layout(_encode_update_metadata_endpoint_v6, _decode_update_metadata_endpoint_v6),
     8: Layout(_encode_update_metadata_endpoint_v6, _decode_update_metadata_endpoint_v6),
 }
+UpdateMetadataEndpoint.NEWEST_VERSION = 8
 UpdateMetadataBroker.LAYOUTS = {
     3: Layout(_encode_update_metadata_broker_v3, _decode_update_metadata_broker_v3),
     4: Layout(_encode_update_metadata_broker_v3, _decode_update_metadata_broker_v3),
@@ -505,6 +508,7 @@ UpdateMetadataBroker.LAYOUTS = {
     7: Layout(_encode_update_metadata_broker_v6, _decode_update_metadata_broker_v6),
     8: Layout(_encode_update_metadata_broker_v8, _decode_update_metadata_broker_v8),
 }
+UpdateMetadataBroker.NEWEST_VERSION = 8
 UpdateMetadataRequest.LAYOUTS = {
     3: Layout(_encode_update_metadata_request_v3, _decode_update_metadata_request_v3),
     4: Layout(_encode_update_metadata_request_v4, _decode_update_metadata_request_v4),
