@@ -2,7 +2,7 @@
 
 schemas     message definitions in Kafka's JSON format, two files per API
 generate    compiles the schemas into `messages`
-messages    the generated classes and codecs, and the table of APIs
+messages    the generated classes and codecs, and the tables of APIs; only the relay needs `messages.client_apis`
 message     base classes of messages
 primitives  encoders and decoders of Kafka's primitive types
 codec       encodes and decodes message bodies

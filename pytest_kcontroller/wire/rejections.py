@@ -1,6 +1,6 @@
 """Error responses for requests of which only the API is known.
 
-If a response has no top-level error code, the error goes into one unnamed topic, partition or resource entry.
+If any version of a response has no top-level error code, the error goes into one unnamed topic, partition or other entry.
 """
 
 from __future__ import annotations
@@ -10,11 +10,19 @@ from typing import Any, cast, get_args, get_origin, get_type_hints
 
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Api, Response
-from pytest_kcontroller.wire.messages import FetchResponse
+from pytest_kcontroller.wire.messages import (
+    FetchResponse,
+    FindCoordinatorResponse,
+    MetadataResponse,
+    OffsetFetchResponse,
+)
 
-_ERROR = "error_code"
+_ERRORS = ("error_code", "partition_error_code")
+_WITH_INNER_ERRORS = (FetchResponse, FindCoordinatorResponse, MetadataResponse, OffsetFetchResponse)
+"""The responses that have a top-level error code in only some versions."""
+_PAYLOADS = ("records", "assignment")
 _BLANK = {int: 0, bool: False, float: 0.0, str: "", bytes: bytes(16)}
-"""The empty value of each field type. Apart from records, the `bytes` fields of responses are uuids."""
+"""The empty value of each field type. Apart from the payloads, the `bytes` fields of responses are uuids."""
 
 
 def error_response[R: Response](kind: type[R], error: ErrorCode) -> R:
@@ -26,9 +34,11 @@ def _with_error(kind: Any, error: ErrorCode) -> Any:
     """Returns a struct with the error in its outermost error code, or None if it has no error code."""
     struct = _blank(kind)
     hints = get_type_hints(kind)
-    if found := _ERROR in hints:
-        struct.error_code = int(error)
-    if found and kind is not FetchResponse:  # before version 7, only its partitions have an error code
+    found = False
+    for name in hints.keys() & _ERRORS:
+        setattr(struct, name, int(error))
+        found = True
+    if found and kind not in _WITH_INNER_ERRORS:
         return struct
     for name, hint in hints.items():
         inner = get_args(hint)[0] if get_origin(hint) is list else None
@@ -47,7 +57,7 @@ def _blank(kind: Any) -> Any:
     """Returns an instance with an empty value in every required field."""
     hints = get_type_hints(kind)
     required = [f.name for f in fields(kind) if f.init and f.default is MISSING and f.default_factory is MISSING]
-    return kind(**{name: b"" if name == "records" else _empty_value(hints[name]) for name in required})
+    return kind(**{name: b"" if name in _PAYLOADS else _empty_value(hints[name]) for name in required})
 
 
 def _empty_value(hint: Any) -> Any:

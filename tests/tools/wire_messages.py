@@ -16,7 +16,9 @@ from kafka.protocol.metadata.api_versions import ApiVersionsRequest as OtherApiV
 from kafka.protocol.metadata.api_versions import ApiVersionsResponse as OtherApiVersionsResponse
 from kafka.protocol.schemas.fields.codecs import EncodeBuffer
 
+from pytest_kcontroller.wire import messages
 from pytest_kcontroller.wire.generate.schema import NO_VERSIONS, Versions
+from pytest_kcontroller.wire.messages import client_apis
 from pytest_kcontroller.wire.topic_ids import topic_uuid
 
 __all__ = [
@@ -25,22 +27,24 @@ __all__ = [
     "OtherApiVersionsResponse",
     "from_json",
     "inline_structs",
+    "message_class",
     "random_message",
 ]
 
 TEXTS = ("", "t", "orders.eu-1", "h\u00f6st\u20ac", "x" * 126, "x" * 127, "y" * 20_000)
 
 
+def message_class(name: str) -> Any:
+    return getattr(messages, name, None) or getattr(client_apis, name)
+
+
 def from_json(kind: Any, value: Mapping[str, Any]) -> Any:
     """Builds a message from Kafka's JSON form."""
     hints = get_type_hints(kind)
-    values = {snake_case(key): _value_of(hints[snake_case(key)], content) for key, content in value.items()}
-    if values.get("records") is not None:
-        values["records"] = base64.b64decode(values["records"])
-    return kind(**values)
+    return kind(**{snake_case(key): _value_of(key, hints[snake_case(key)], content) for key, content in value.items()})
 
 
-def _value_of(hint: Any, content: Any) -> Any:
+def _value_of(key: str, hint: Any, content: Any) -> Any:
     if content is None:
         return None
     if isinstance(content, list):
@@ -50,7 +54,9 @@ def _value_of(hint: Any, content: Any) -> Any:
         return content if item is str else tuple(content)
     if isinstance(content, dict):
         return from_json(_flat_args(hint)[0], content)
-    return topic_uuid(content) if hint is bytes else content
+    if bytes in _flat_args(hint):
+        return topic_uuid(content) if key.endswith("Id") else base64.b64decode(content)
+    return content
 
 
 def snake_case(name: str) -> str:
@@ -144,6 +150,7 @@ class KafkaPython:
     """kafka-python's codec for the message bodies of a JSON schema."""
 
     def __init__(self, content: Mapping[str, Any]) -> None:
+        content = {**content, "validVersions": content.get("clientVersions", content["validVersions"])}
         patch = classmethod(lambda _, __: content)  # replaces kafka-python's own schema of that name
         # Defining a response class registers it, by weak reference, for kafka-python's clients. Restore the registry
         # afterwards.

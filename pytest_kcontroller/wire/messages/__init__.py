@@ -95,13 +95,7 @@ from pytest_kcontroller.wire.messages.elect_leaders_response import (
     ElectLeadersResponse,
     ReplicaElectionResult,
 )
-from pytest_kcontroller.wire.messages.fetch_request import (
-    FetchPartition,
-    FetchRequest,
-    FetchTopic,
-    ForgottenTopic,
-    ReplicaState,
-)
+from pytest_kcontroller.wire.messages.fetch_request import FetchPartition, FetchRequest, FetchTopic, ForgottenTopic
 from pytest_kcontroller.wire.messages.fetch_response import (
     AbortedTransaction,
     DivergingEpoch,
@@ -351,7 +345,6 @@ __all__ = [
     "ReassignableTopicResponse",
     "RemainingPartition",
     "ReplicaElectionResult",
-    "ReplicaState",
     "SnapshotId",
     "StopReplicaPartitionError",
     "StopReplicaPartitionState",

@@ -28,13 +28,7 @@ from pytest_kcontroller.wire.messages.consumer_group_heartbeat_response import (
 )
 from pytest_kcontroller.wire.messages.end_txn_request import EndTxnRequest
 from pytest_kcontroller.wire.messages.end_txn_response import EndTxnResponse
-from pytest_kcontroller.wire.messages.fetch_request import (
-    FetchPartition,
-    FetchRequest,
-    FetchTopic,
-    ForgottenTopic,
-    ReplicaState,
-)
+from pytest_kcontroller.wire.messages.fetch_request import FetchPartition, FetchRequest, FetchTopic, ForgottenTopic
 from pytest_kcontroller.wire.messages.fetch_response import (
     AbortedTransaction,
     DivergingEpoch,
@@ -195,7 +189,6 @@ __all__ = [
     "ProduceNodeEndpoint",
     "ProduceRequest",
     "ProduceResponse",
-    "ReplicaState",
     "SnapshotId",
     "SyncGroupRequest",
     "SyncGroupRequestAssignment",

@@ -11,18 +11,14 @@ from pytest_kcontroller.wire.messages.fetch_response import FetchResponse
 from pytest_kcontroller.wire.primitives import (
     NO_TAGS,
     Numbers,
-    joined,
     plain_string,
     read_array,
     read_plain_array,
     read_plain_string,
     read_string,
-    read_tagged_fields,
     remembering,
-    required,
     skip_tagged_fields,
     string,
-    tagged_fields,
     write_array,
     write_older_array,
     write_plain_array,
@@ -33,23 +29,12 @@ _iiibii = Struct(">iiibii")
 _iiii = Struct(">iiii")
 _iiiib = Struct(">iiiib")
 _iiiibii = Struct(">iiiibii")
-_iiqiqi = Struct(">iiqiqi")
 _iiqiqiB = Struct(">iiqiqiB")
 _iiqqi = Struct(">iiqqi")
-_iqB = Struct(">iqB")
 _iqi = Struct(">iqi")
 _iqqi = Struct(">iqqi")
-_q = Struct(">q")
 _u = Struct(">16s")
 _int32s = Numbers("i")
-
-
-@dataclass(slots=True, kw_only=True, repr=False)
-class ReplicaState(Entry):
-    """A struct of the Fetch API."""
-
-    replica_id: int = -1
-    replica_epoch: int = -1
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
@@ -62,8 +47,6 @@ class FetchPartition(Entry):
     last_fetched_epoch: int = -1
     log_start_offset: int = -1
     partition_max_bytes: int
-    replica_directory_id: bytes = bytes(16)
-    high_watermark: int = 9223372036854775807
 
 
 @dataclass(slots=True, kw_only=True, repr=False)
@@ -89,9 +72,7 @@ class FetchRequest(Request[FetchResponse]):
     """Consumer or follower to leader: read record batches."""
 
     API_KEY = 1
-    cluster_id: str | None = None
     replica_id: int = -1
-    replica_state: ReplicaState | None = None
     max_wait_ms: int
     min_bytes: int
     max_bytes: int = 2147483647
@@ -113,8 +94,6 @@ def _decode_fetch_partition_v0(data: bytes, at: int) -> tuple[FetchPartition, in
     m.current_leader_epoch = -1
     m.last_fetched_epoch = -1
     m.log_start_offset = -1
-    m.replica_directory_id = bytes(16)
-    m.high_watermark = 9223372036854775807
     m.partition, m.fetch_offset, m.partition_max_bytes = _iqi.unpack_from(data, at)
     at += 16
     return m, at
@@ -141,8 +120,6 @@ def _encode_fetch_request_v0(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v0(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     m.max_bytes = 2147483647
     m.isolation_level = 0
     m.session_id = 0
@@ -162,8 +139,6 @@ def _encode_fetch_request_v3(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v3(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     m.isolation_level = 0
     m.session_id = 0
     m.session_epoch = -1
@@ -182,8 +157,6 @@ def _encode_fetch_request_v4(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v4(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     m.session_id = 0
     m.session_epoch = -1
     m.forgotten_topics_data = []
@@ -203,8 +176,6 @@ def _decode_fetch_partition_v5(data: bytes, at: int) -> tuple[FetchPartition, in
     m.encoded = None
     m.current_leader_epoch = -1
     m.last_fetched_epoch = -1
-    m.replica_directory_id = bytes(16)
-    m.high_watermark = 9223372036854775807
     m.partition, m.fetch_offset, m.log_start_offset, m.partition_max_bytes = _iqqi.unpack_from(data, at)
     at += 24
     return m, at
@@ -231,8 +202,6 @@ def _encode_fetch_request_v5(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v5(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     m.session_id = 0
     m.session_epoch = -1
     m.forgotten_topics_data = []
@@ -275,8 +244,6 @@ def _encode_fetch_request_v7(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v7(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     m.rack_id = ""
     (
         m.replica_id,
@@ -301,8 +268,6 @@ def _decode_fetch_partition_v9(data: bytes, at: int) -> tuple[FetchPartition, in
     m = object.__new__(FetchPartition)
     m.encoded = None
     m.last_fetched_epoch = -1
-    m.replica_directory_id = bytes(16)
-    m.high_watermark = 9223372036854775807
     (
         m.partition,
         m.current_leader_epoch,
@@ -346,8 +311,6 @@ def _encode_fetch_request_v9(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v9(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     m.rack_id = ""
     (
         m.replica_id,
@@ -383,8 +346,6 @@ def _encode_fetch_request_v11(m: FetchRequest, write: Write) -> None:
 
 def _decode_fetch_request_v11(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     (
         m.replica_id,
         m.max_wait_ms,
@@ -419,8 +380,6 @@ def _encode_fetch_partition_v12(m: FetchPartition, write: Write) -> None:
 def _decode_fetch_partition_v12(data: bytes, at: int) -> tuple[FetchPartition, int]:
     m = object.__new__(FetchPartition)
     m.encoded = None
-    m.replica_directory_id = bytes(16)
-    m.high_watermark = 9223372036854775807
     (
         m.partition,
         m.current_leader_epoch,
@@ -481,16 +440,11 @@ def _encode_fetch_request_v12(m: FetchRequest, write: Write) -> None:
     write_array(m.topics, _encode_fetch_topic_v12, write)
     write_array(m.forgotten_topics_data, _encode_forgotten_topic_v12, write)
     write(string(m.rack_id))
-    tagged: dict[int, bytes] = {}
-    if m.cluster_id is not None:
-        tagged[0] = string(m.cluster_id)
-    write(tagged_fields(tagged))
+    write(NO_TAGS)
 
 
 def _decode_fetch_request_v12(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     (
         m.replica_id,
         m.max_wait_ms,
@@ -504,9 +458,7 @@ def _decode_fetch_request_v12(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m.topics, at = read_array(_decode_fetch_topic_v12, data, at)
     m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v12, data, at)
     m.rack_id, at = read_string(data, at)
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        m.cluster_id = read_string(tagged[0], 0)[0]
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
     return m, at
 
 
@@ -559,16 +511,11 @@ def _encode_fetch_request_v13(m: FetchRequest, write: Write) -> None:
     write_older_array(m.topics, _encode_fetch_topic_v13, write)
     write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
     write(string(m.rack_id))
-    tagged: dict[int, bytes] = {}
-    if m.cluster_id is not None:
-        tagged[0] = string(m.cluster_id)
-    write(tagged_fields(tagged))
+    write(NO_TAGS)
 
 
 def _decode_fetch_request_v13(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_state = None
     (
         m.replica_id,
         m.max_wait_ms,
@@ -582,21 +529,7 @@ def _decode_fetch_request_v13(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m.topics, at = read_array(_decode_fetch_topic_v13, data, at)
     m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
     m.rack_id, at = read_string(data, at)
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        m.cluster_id = read_string(tagged[0], 0)[0]
-    return m, at
-
-
-def _encode_replica_state_v15(m: ReplicaState, write: Write) -> None:
-    write(_iqB.pack(m.replica_id, m.replica_epoch, 0))
-
-
-def _decode_replica_state_v15(data: bytes, at: int) -> tuple[ReplicaState, int]:
-    m = object.__new__(ReplicaState)
-    m.encoded = None
-    m.replica_id, m.replica_epoch, tags = _iqB.unpack_from(data, at)
-    at = at + 13 if tags == 0 else skip_tagged_fields(data, at + 12)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
     return m, at
 
 
@@ -605,19 +538,12 @@ def _encode_fetch_request_v15(m: FetchRequest, write: Write) -> None:
     write_older_array(m.topics, _encode_fetch_topic_v13, write)
     write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
     write(string(m.rack_id))
-    tagged: dict[int, bytes] = {}
-    if m.cluster_id is not None:
-        tagged[0] = string(m.cluster_id)
-    if m.replica_state is not None:
-        tagged[1] = joined(lambda write: _encode_replica_state_v15(required(m.replica_state), write))
-    write(tagged_fields(tagged))
+    write(NO_TAGS)
 
 
 def _decode_fetch_request_v15(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m = object.__new__(FetchRequest)
-    m.cluster_id = None
     m.replica_id = -1
-    m.replica_state = None
     (
         m.max_wait_ms,
         m.min_bytes,
@@ -630,208 +556,10 @@ def _decode_fetch_request_v15(data: bytes, at: int) -> tuple[FetchRequest, int]:
     m.topics, at = read_array(_decode_fetch_topic_v13, data, at)
     m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
     m.rack_id, at = read_string(data, at)
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        m.cluster_id = read_string(tagged[0], 0)[0]
-    if 1 in tagged:
-        m.replica_state = _decode_replica_state_v15(tagged[1], 0)[0]
-    return m, at
-
-
-def _encode_fetch_partition_v17(m: FetchPartition, write: Write) -> None:
-    write(
-        _iiqiqi.pack(
-            m.partition,
-            m.current_leader_epoch,
-            m.fetch_offset,
-            m.last_fetched_epoch,
-            m.log_start_offset,
-            m.partition_max_bytes,
-        )
-    )
-    tagged: dict[int, bytes] = {}
-    if m.replica_directory_id != bytes(16):
-        tagged[0] = _u.pack(m.replica_directory_id)
-    write(tagged_fields(tagged))
-
-
-def _decode_fetch_partition_v17(data: bytes, at: int) -> tuple[FetchPartition, int]:
-    m = object.__new__(FetchPartition)
-    m.encoded = None
-    m.replica_directory_id = bytes(16)
-    m.high_watermark = 9223372036854775807
-    (
-        m.partition,
-        m.current_leader_epoch,
-        m.fetch_offset,
-        m.last_fetched_epoch,
-        m.log_start_offset,
-        m.partition_max_bytes,
-    ) = _iiqiqi.unpack_from(data, at)
-    at += 32
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        (m.replica_directory_id,) = _u.unpack(tagged[0])
-    return m, at
-
-
-def _encode_fetch_topic_v17(m: FetchTopic, write: Write) -> None:
-    write(_u.pack(m.topic_id))
-    write_older_array(m.partitions, _encode_fetch_partition_v17, write)
-    write(NO_TAGS)
-
-
-def _decode_fetch_topic_v17(data: bytes, at: int) -> tuple[FetchTopic, int]:
-    m = object.__new__(FetchTopic)
-    m.encoded = None
-    m.topic = ""
-    (m.topic_id,) = _u.unpack_from(data, at)
-    at += 16
-    m.partitions, at = read_array(_decode_fetch_partition_v17, data, at)
     at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
     return m, at
 
 
-def _encode_fetch_request_v17(m: FetchRequest, write: Write) -> None:
-    write(_iiibii.pack(m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level, m.session_id, m.session_epoch))
-    write_older_array(m.topics, _encode_fetch_topic_v17, write)
-    write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
-    write(string(m.rack_id))
-    tagged: dict[int, bytes] = {}
-    if m.cluster_id is not None:
-        tagged[0] = string(m.cluster_id)
-    if m.replica_state is not None:
-        tagged[1] = joined(lambda write: _encode_replica_state_v15(required(m.replica_state), write))
-    write(tagged_fields(tagged))
-
-
-def _decode_fetch_request_v17(data: bytes, at: int) -> tuple[FetchRequest, int]:
-    m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_id = -1
-    m.replica_state = None
-    (
-        m.max_wait_ms,
-        m.min_bytes,
-        m.max_bytes,
-        m.isolation_level,
-        m.session_id,
-        m.session_epoch,
-    ) = _iiibii.unpack_from(data, at)
-    at += 21
-    m.topics, at = read_array(_decode_fetch_topic_v17, data, at)
-    m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
-    m.rack_id, at = read_string(data, at)
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        m.cluster_id = read_string(tagged[0], 0)[0]
-    if 1 in tagged:
-        m.replica_state = _decode_replica_state_v15(tagged[1], 0)[0]
-    return m, at
-
-
-def _encode_fetch_partition_v18(m: FetchPartition, write: Write) -> None:
-    write(
-        _iiqiqi.pack(
-            m.partition,
-            m.current_leader_epoch,
-            m.fetch_offset,
-            m.last_fetched_epoch,
-            m.log_start_offset,
-            m.partition_max_bytes,
-        )
-    )
-    tagged: dict[int, bytes] = {}
-    if m.replica_directory_id != bytes(16):
-        tagged[0] = _u.pack(m.replica_directory_id)
-    if m.high_watermark != 9223372036854775807:
-        tagged[1] = _q.pack(m.high_watermark)
-    write(tagged_fields(tagged))
-
-
-def _decode_fetch_partition_v18(data: bytes, at: int) -> tuple[FetchPartition, int]:
-    m = object.__new__(FetchPartition)
-    m.encoded = None
-    m.replica_directory_id = bytes(16)
-    m.high_watermark = 9223372036854775807
-    (
-        m.partition,
-        m.current_leader_epoch,
-        m.fetch_offset,
-        m.last_fetched_epoch,
-        m.log_start_offset,
-        m.partition_max_bytes,
-    ) = _iiqiqi.unpack_from(data, at)
-    at += 32
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        (m.replica_directory_id,) = _u.unpack(tagged[0])
-    if 1 in tagged:
-        (m.high_watermark,) = _q.unpack(tagged[1])
-    return m, at
-
-
-def _encode_fetch_topic_v18(m: FetchTopic, write: Write) -> None:
-    write(_u.pack(m.topic_id))
-    write_older_array(m.partitions, _encode_fetch_partition_v18, write)
-    write(NO_TAGS)
-
-
-def _decode_fetch_topic_v18(data: bytes, at: int) -> tuple[FetchTopic, int]:
-    m = object.__new__(FetchTopic)
-    m.encoded = None
-    m.topic = ""
-    (m.topic_id,) = _u.unpack_from(data, at)
-    at += 16
-    m.partitions, at = read_array(_decode_fetch_partition_v18, data, at)
-    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
-    return m, at
-
-
-def _encode_fetch_request_v18(m: FetchRequest, write: Write) -> None:
-    write(_iiibii.pack(m.max_wait_ms, m.min_bytes, m.max_bytes, m.isolation_level, m.session_id, m.session_epoch))
-    write_older_array(m.topics, _encode_fetch_topic_v18, write)
-    write_older_array(m.forgotten_topics_data, _encode_forgotten_topic_v13, write)
-    write(string(m.rack_id))
-    tagged: dict[int, bytes] = {}
-    if m.cluster_id is not None:
-        tagged[0] = string(m.cluster_id)
-    if m.replica_state is not None:
-        tagged[1] = joined(lambda write: _encode_replica_state_v15(required(m.replica_state), write))
-    write(tagged_fields(tagged))
-
-
-def _decode_fetch_request_v18(data: bytes, at: int) -> tuple[FetchRequest, int]:
-    m = object.__new__(FetchRequest)
-    m.cluster_id = None
-    m.replica_id = -1
-    m.replica_state = None
-    (
-        m.max_wait_ms,
-        m.min_bytes,
-        m.max_bytes,
-        m.isolation_level,
-        m.session_id,
-        m.session_epoch,
-    ) = _iiibii.unpack_from(data, at)
-    at += 21
-    m.topics, at = read_array(_decode_fetch_topic_v18, data, at)
-    m.forgotten_topics_data, at = read_array(_decode_forgotten_topic_v13, data, at)
-    m.rack_id, at = read_string(data, at)
-    tagged, at = read_tagged_fields(data, at)
-    if 0 in tagged:
-        m.cluster_id = read_string(tagged[0], 0)[0]
-    if 1 in tagged:
-        m.replica_state = _decode_replica_state_v15(tagged[1], 0)[0]
-    return m, at
-
-
-ReplicaState.LAYOUTS = {
-    15: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
-    16: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
-    17: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
-    18: Layout(_encode_replica_state_v15, _decode_replica_state_v15),
-}
 FetchPartition.LAYOUTS = {
     0: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
     1: Layout(_encode_fetch_partition_v0, _decode_fetch_partition_v0),
@@ -850,8 +578,8 @@ FetchPartition.LAYOUTS = {
     14: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
     15: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
     16: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
-    17: Layout(_encode_fetch_partition_v17, _decode_fetch_partition_v17),
-    18: Layout(_encode_fetch_partition_v18, _decode_fetch_partition_v18),
+    17: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
+    18: Layout(_encode_fetch_partition_v12, _decode_fetch_partition_v12),
 }
 FetchPartition.NEWEST_VERSION = 12
 FetchTopic.LAYOUTS = {
@@ -872,8 +600,8 @@ FetchTopic.LAYOUTS = {
     14: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
     15: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
     16: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
-    17: Layout(_encode_fetch_topic_v17, _decode_fetch_topic_v17),
-    18: Layout(_encode_fetch_topic_v18, _decode_fetch_topic_v18),
+    17: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
+    18: Layout(_encode_fetch_topic_v13, _decode_fetch_topic_v13),
 }
 FetchTopic.NEWEST_VERSION = 12
 ForgottenTopic.LAYOUTS = {
@@ -909,6 +637,6 @@ FetchRequest.LAYOUTS = {
     14: Layout(_encode_fetch_request_v13, _decode_fetch_request_v13),
     15: Layout(_encode_fetch_request_v15, _decode_fetch_request_v15),
     16: Layout(_encode_fetch_request_v15, _decode_fetch_request_v15),
-    17: Layout(_encode_fetch_request_v17, _decode_fetch_request_v17),
-    18: Layout(_encode_fetch_request_v18, _decode_fetch_request_v18),
+    17: Layout(_encode_fetch_request_v15, _decode_fetch_request_v15),
+    18: Layout(_encode_fetch_request_v15, _decode_fetch_request_v15),
 }

@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.wire import messages
 from pytest_kcontroller.wire.codec import decode, encode, encode_once
 from pytest_kcontroller.wire.errors import MalformedMessageError
 from pytest_kcontroller.wire.generate.schema import SCHEMAS
 from pytest_kcontroller.wire.messages import (
+    APIS,
     LeaderAndIsrPartitionState,
     LeaderAndIsrRequest,
     LeaderAndIsrTopicState,
@@ -25,7 +25,7 @@ from pytest_kcontroller.wire.messages import (
     StopReplicaResponse,
     UpdateMetadataRequest,
 )
-from tests.tools.wire_messages import KafkaPython, inline_structs, random_message
+from tests.tools.wire_messages import KafkaPython, inline_structs, message_class, random_message
 
 CONTENTS = {
     path.stem: inline_structs(json.loads(path.read_text(encoding="utf-8"))) for path in sorted(SCHEMAS.glob("*.json"))
@@ -36,7 +36,7 @@ SEEDS = 20
 
 def samples(name: str, version: int | None = None, first: int = 0) -> Iterator[Any]:
     """Messages of one version (None: the newest)."""
-    kind = getattr(messages, name)
+    kind = message_class(name)
     version = max(kind.LAYOUTS) if version is None else version
     for seed in range(first, first + max(3, SEEDS // len(kind.LAYOUTS))):
         yield random_message(kind, CONTENTS[name], NamedRng(seed).stream("messages"), version)
@@ -45,7 +45,7 @@ def samples(name: str, version: int | None = None, first: int = 0) -> Iterator[A
 @cache
 def bodies(name: str) -> list[tuple[Any, int, bytes]]:
     """Messages of every version, with their bytes."""
-    versions = getattr(messages, name).LAYOUTS
+    versions = message_class(name).LAYOUTS
     return [(one, version, encode(one, version)) for version in versions for one in samples(name, version)]
 
 
@@ -68,7 +68,7 @@ def test_comparison_does_not_affect_kafka_python_clients() -> None:
 
 @pytest.mark.parametrize("name", CONTENTS)
 def test_round_trip(name: str) -> None:
-    kind = getattr(messages, name)
+    kind = message_class(name)
     for message, version, body in bodies(name):
         assert decode(kind, body, version) == message
         assert decode(kind, b"before" + body + b"behind", version, 6) == message
@@ -77,7 +77,7 @@ def test_round_trip(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", CONTENTS)
 def test_rejects_truncated_body(name: str) -> None:
-    kind = getattr(messages, name)
+    kind = message_class(name)
     for _, version, body in bodies(name):
         for length in sorted({*range(min(len(body), 40)), *range(max(0, len(body) - 40), len(body))}):
             with pytest.raises(MalformedMessageError, match=name):
@@ -87,7 +87,7 @@ def test_rejects_truncated_body(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", CONTENTS)
 def test_damaged_bytes_decode_or_raise_malformed_message_error(name: str) -> None:
-    kind, rng = getattr(messages, name), NamedRng(7).stream("messages")
+    kind, rng = message_class(name), NamedRng(7).stream("messages")
     for _, version, whole_body in bodies(name):
         for _ in range(20):
             body = bytearray(whole_body or b"\0")
@@ -168,6 +168,19 @@ def test_cached_bytes_are_used() -> None:
     encode_once(state)
     state.encoded = b"spliced"
     assert encode(leader_and_isr([state], 1), 7).count(b"spliced") == 1
+
+
+@pytest.mark.parametrize("name", ["FetchRequest", "FetchResponse", "MetadataResponse"])
+def test_entries_are_cached_in_the_newest_version_of_built_in_nodes(name: str) -> None:
+    kind = message_class(name)
+    newest = APIS[kind.API_KEY].max_version
+    field = "responses" if name == "FetchResponse" else "topics"
+    message = next(one for one in samples(name, newest) if getattr(one, field))
+    expected = {version: encode(message, version) for version in kind.LAYOUTS if version >= newest}
+    entry = encode_once(getattr(message, field)[0])
+    assert {version: encode(message, version) for version in expected} == expected
+    entry.encoded = b"spliced"
+    assert [version for version in expected if b"spliced" in encode(message, version)] == [newest]
 
 
 def test_update_for_many_brokers_is_decoded_once() -> None:

@@ -138,9 +138,16 @@ def loaded(folder: Path, *contents: dict[str, Any]) -> tuple[MessageSchema, ...]
 
 def test_request_and_response_files_define_an_api(tmp_path: Path) -> None:
     files = modules(loaded(tmp_path, schema_of("PingRequest"), schema_of("PingResponse")))
-    assert sorted(files) == ["__init__.py", "ping_request.py", "ping_response.py"]
+    assert sorted(files) == ["__init__.py", "client_apis.py", "ping_request.py", "ping_response.py"]
     assert "    PING = 1\n" in files["__init__.py"]
     assert "class PingRequest(Request[PingResponse]):" in files["ping_request.py"]
+
+
+def test_api_with_only_client_versions_is_only_in_the_table_of_the_relay(tmp_path: Path) -> None:
+    versions = {"validVersions": "none", "clientVersions": "0-2"}
+    files = modules(loaded(tmp_path, schema_of("PingRequest", versions), schema_of("PingResponse", versions)))
+    assert "Ping" not in files["__init__.py"]
+    assert "min_version=0,\n        max_version=2," in files["client_apis.py"]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The encoding matches vectors produced by Kafka 3.9.1's own classes (tests/tools/WireVectors.java)."""
+"""The encoding matches vectors produced by the classes of Kafka 3.9.1 and 4.4.0 (tests/tools/WireVectors.java)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,8 @@ import pytest
 from pytest_kcontroller.wire import headers, messages
 from pytest_kcontroller.wire.codec import decode, encode
 from pytest_kcontroller.wire.errors import MalformedMessageError
-from tests.tools.wire_messages import from_json
+from pytest_kcontroller.wire.messages.client_apis import CLIENT_APIS
+from tests.tools.wire_messages import from_json, message_class
 
 VECTORS = json.loads((Path(__file__).parents[2] / "data" / "wire_vectors.json").read_text(encoding="utf-8"))
 BODIES = [v for v in VECTORS if not v["message"].endswith("Header")]
@@ -19,15 +20,16 @@ HEADERS = [v for v in VECTORS if v["message"].endswith("Header")]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("vector", BODIES, ids=[f"{v['message']}-{n}" for n, v in enumerate(BODIES)])
-def test_body_matches_kafka(vector: dict[str, Any]) -> None:
-    kind, version = getattr(messages, vector["message"]), vector["version"]
-    expected = bytes.fromhex(vector["bytes"])
-    message = from_json(kind, vector["json"])
-    assert encode(message, version) == expected
-    decoded = decode(kind, expected, version)
-    assert decoded == message
-    assert encode(decoded, version) == expected
+@pytest.mark.parametrize("name", sorted({v["message"] for v in BODIES}))
+def test_body_matches_kafka(name: str) -> None:
+    kind = message_class(name)
+    for vector in (v for v in BODIES if v["message"] == name):
+        version, expected = vector["version"], bytes.fromhex(vector["bytes"])
+        message = from_json(kind, vector["json"])
+        assert encode(message, version) == expected, vector
+        decoded = decode(kind, expected, version)
+        assert decoded == message, vector
+        assert encode(decoded, version) == expected, vector
 
 
 @pytest.mark.parametrize("vector", HEADERS, ids=[f"{v['message']}-{n}" for n, v in enumerate(HEADERS)])
@@ -70,10 +72,9 @@ def test_non_flexible_headers_have_no_tagged_fields() -> None:
     assert headers.response_body(b"\0\0\0\x07body", tagged=False) == 4
 
 
-def test_every_message_has_vectors() -> None:
-    seen = {v["message"] for v in BODIES}
-    for api in messages.APIS.values():
+def test_every_version_has_vectors() -> None:
+    seen = {(v["message"], v["version"]) for v in BODIES}
+    for api in (*messages.APIS.values(), *CLIENT_APIS.values()):
         assert api.request.API_KEY == api.response.API_KEY == api.key
-        if api.key != messages.ApiKey.API_VERSIONS:
-            missing = {api.request.__name__, api.response.__name__} - seen
-            assert not missing, "generate vectors as described at the top of tests/tools/WireVectors.java"
+        missing = {(kind.__name__, version) for kind in (api.request, api.response) for version in kind.LAYOUTS} - seen
+        assert not missing, "generate vectors as described at the top of tests/tools/WireVectors.java"
