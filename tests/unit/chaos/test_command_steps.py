@@ -222,3 +222,11 @@ def test_a_step_with_a_topic_must_be_one_that_is_checked(f: str) -> None:
         record(step, consumes=["orders"])
     assert record(step), "a service without Kafka may have topics of its own"
     assert record({"type": "ok", "f": f}, consumes=["orders"])
+
+
+def test_a_write_with_a_topic_needs_a_final_command() -> None:
+    text = json.dumps({"type": "ok", "f": "write", "topic": "orders", "value": "1"}).encode()
+    line = Line(number=1, text=text, earliest_us=100, latest_us=110)
+    assert StepParser(lambda: (0, 1), int, 50, [], checks_writes=True).parse(line)
+    with pytest.raises(InvalidStepError, match='expected "produce", "consume"'):
+        StepParser(lambda: (0, 1), int, 50, [], checks_writes=False).parse(line)
