@@ -470,6 +470,17 @@ class ReplicasReassignedLine(Line):
     adding: ReadOnly[list[int]]
     removing: ReadOnly[list[int]]
 
+class RequestDisturbedLine(Line):
+    kind: ReadOnly[Literal["request.disturbed"]]
+    fault: ReadOnly[str]
+    node: ReadOnly[int]
+    request: ReadOnly[str]
+    version: ReadOnly[int]
+    client_id: ReadOnly[str]
+    partitions: ReadOnly[list[str]]
+    treatment: ReadOnly[str]
+    error: ReadOnly[str | None]
+
 class RunAuditedLine(Line):
     kind: ReadOnly[Literal["run.audited"]]
     invariant: ReadOnly[str]
@@ -619,6 +630,46 @@ class TopicDeletionCompleteLine(Line):
     topics: ReadOnly[list[str]]
     replicas: ReadOnly[Mapping[str, list[int]]]
 
+class TrafficAssignedLine(Line):
+    kind: ReadOnly[Literal["traffic.assigned"]]
+    group: ReadOnly[str]
+    client_id: ReadOnly[str]
+    member: ReadOnly[str]
+    partitions: ReadOnly[list[str]]
+
+class TrafficCommittedLine(Line):
+    kind: ReadOnly[Literal["traffic.committed"]]
+    group: ReadOnly[str]
+    offsets: ReadOnly[Mapping[str, int]]
+
+class TrafficFetchedLine(Line):
+    kind: ReadOnly[Literal["traffic.fetched"]]
+    client_id: ReadOnly[str]
+    first: ReadOnly[Mapping[str, int]]
+    last: ReadOnly[Mapping[str, int]]
+
+class TrafficJoinedLine(Line):
+    kind: ReadOnly[Literal["traffic.joined"]]
+    group: ReadOnly[str]
+    client_id: ReadOnly[str]
+    generation: ReadOnly[int]
+    session_timeout_ms: ReadOnly[int | None]
+
+class TrafficProducedLine(Line):
+    kind: ReadOnly[Literal["traffic.produced"]]
+    client_id: ReadOnly[str]
+    acks: ReadOnly[int]
+    idempotent: ReadOnly[bool]
+    transactional: ReadOnly[bool]
+    sent: ReadOnly[Mapping[str, int]]
+    acknowledged: ReadOnly[Mapping[str, int]]
+    ends: ReadOnly[Mapping[str, int]]
+
+class TrafficRequestsLine(Line):
+    kind: ReadOnly[Literal["traffic.requests"]]
+    client_id: ReadOnly[str]
+    requests: ReadOnly[Mapping[str, int]]
+
 class TriggerMissedLine(Line):
     kind: ReadOnly[Literal["trigger.missed"]]
     trigger: ReadOnly[str]
@@ -643,6 +694,13 @@ class WorkloadExitedLine(Line):
     kind: ReadOnly[Literal["workload.exited"]]
     workload: ReadOnly[str]
     copy: ReadOnly[int]
+
+class WorkloadRestartedLine(Line):
+    kind: ReadOnly[Literal["workload.restarted"]]
+    workload: ReadOnly[str]
+    copy: ReadOnly[int]
+    status: ReadOnly[int]
+    fault: ReadOnly[str]
 
 class WorkloadStartedLine(Line):
     kind: ReadOnly[Literal["workload.started"]]
@@ -912,6 +970,8 @@ class _Lines(Protocol):
     @overload
     def __call__(self, kind: type[history.ReplicasReassigned], /) -> tuple[ReplicasReassignedLine, ...]: ...
     @overload
+    def __call__(self, kind: type[history.RequestDisturbed], /) -> tuple[RequestDisturbedLine, ...]: ...
+    @overload
     def __call__(self, kind: type[history.RunAudited], /) -> tuple[RunAuditedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.RunConfig], /) -> tuple[RunConfigLine, ...]: ...
@@ -962,6 +1022,18 @@ class _Lines(Protocol):
     @overload
     def __call__(self, kind: type[history.TopicDeletionComplete], /) -> tuple[TopicDeletionCompleteLine, ...]: ...
     @overload
+    def __call__(self, kind: type[history.TrafficAssigned], /) -> tuple[TrafficAssignedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficCommitted], /) -> tuple[TrafficCommittedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficFetched], /) -> tuple[TrafficFetchedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficJoined], /) -> tuple[TrafficJoinedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficProduced], /) -> tuple[TrafficProducedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficRequests], /) -> tuple[TrafficRequestsLine, ...]: ...
+    @overload
     def __call__(self, kind: type[history.TriggerMissed], /) -> tuple[TriggerMissedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadAwaited], /) -> tuple[WorkloadAwaitedLine, ...]: ...
@@ -969,6 +1041,8 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.WorkloadCrashed], /) -> tuple[WorkloadCrashedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadExited], /) -> tuple[WorkloadExitedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.WorkloadRestarted], /) -> tuple[WorkloadRestartedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadStarted], /) -> tuple[WorkloadStartedLine, ...]: ...
     @overload
