@@ -20,6 +20,7 @@ __tracebackhide__ = True  # makes pytest show the test's call, not these frames
 
 FIRST_RELEASE = (2, 7)
 """The first release that reads PEM (KIP-651)."""
+_KEPT_BY_RELAY = ("ssl.client.auth", "ssl.principal.mapping.rules")
 _OF_SASL = re.compile(r"(listener\.name\.[^.]*\.([\w-]+\.)?)?sasl\.")
 
 
@@ -47,3 +48,13 @@ def check_security_config(settings: ClusterSettings, where: str = "") -> None:
         if needs_sasl or (name.startswith(LISTENER_PREFIX) and not settings.is_secure):
             hint = 'set `security` of the cluster, such as security="SASL_SSL", or remove the setting'
             raise UsageError(f"config: {name} has no effect on a {settings.security} listener", where=where, hint=hint)
+
+
+def own_tls_setting(settings: ClusterSettings) -> str:
+    """Returns a setting of `config` on certificates, protocols or ciphers, which a relay would hide from the clients."""
+    names = map(str, settings.config) if has_tls(settings.security) else ()
+    for name in names:
+        short_name = name.removeprefix(LISTENER_PREFIX)
+        if short_name.startswith("ssl.") and short_name not in _KEPT_BY_RELAY:
+            return name
+    return ""

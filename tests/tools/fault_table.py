@@ -26,6 +26,7 @@ from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._requests import RequestFault
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
 from pytest_kcontroller.infra.timing import scaled
@@ -55,6 +56,8 @@ NEEDS_PRODUCER = "produce_error"
 """This fault gets its own cluster, because the disk faults of the others would lose the producer's records."""
 PROGRAMS_ONLY = "only with `[system]`"
 """These clusters have brokers. tests/integration/system/test_zookeeper_events.py runs such a fault."""
+CLIENTS_ONLY = "only with a user's client"
+"""These clusters have none. tests/integration/kafka/requests runs such faults."""
 PROMPT_S = 3
 """The table omits a fault that every supporting backend observes within this time."""
 SLOT_S = 4
@@ -104,10 +107,15 @@ def supported(backend: Backend) -> list[str]:
 
 
 def unsupported(backend: Backend) -> dict[str, str]:
-    """Maps each unsupported KIND[:MODE] to the capabilities that the backend lacks, or to PROGRAMS_ONLY."""
+    """Maps each unsupported KIND[:MODE] to the capabilities that the backend lacks, or to another reason."""
     lacks = {name: [need.name for need in fault.needs if need in backend.lacks] for name, fault in FAULTS.items()}
     for_programs = {name: PROGRAMS_ONLY for name, fault in FAULTS.items() if fault.needs_program}
-    return for_programs | {name: ", ".join(needs) for name, needs in lacks.items() if needs}
+    on_requests = [name for name, fault in FAULTS.items() if backend.releases and issubclass(fault, RequestFault)]
+    return (
+        for_programs
+        | dict.fromkeys(on_requests, CLIENTS_ONLY)
+        | {name: ", ".join(needs) for name, needs in lacks.items() if needs}
+    )
 
 
 def cluster_for(name: str, backend: Backend, ensemble: bool = False) -> tuple[int, int]:
@@ -215,8 +223,8 @@ def table() -> str:
 def _cell(seconds: float | None, missing: str | None) -> str:
     if seconds is not None:
         return f"{seconds:.2f} s"
-    if missing == PROGRAMS_ONLY:
-        return PROGRAMS_ONLY
+    if missing in (PROGRAMS_ONLY, CLIENTS_ONLY):
+        return missing
     return f"no {missing}" if missing is not None else "**not observed**"
 
 

@@ -34,7 +34,7 @@ class _Omission(NamedTuple):
 def check_gate(campaign: Campaign, document: Mapping[str, Any]) -> None:
     """Raises InvalidEntryError. `document` is the campaign as its file states it, without defaults."""
     for index, (spec, table) in enumerate(zip(campaign.faults, document.get("faults", ()), strict=True)):
-        _reject("faults", index, list(_omitted_in_fault(campaign, spec.fault, table)))
+        _reject("faults", index, list(_omitted_in_fault(campaign, spec, table)))
         _check_duration(index, spec)
     if "generator" in document:
         _reject("generator", 0, list(_omitted_in_generator(campaign, document["generator"])))
@@ -47,8 +47,9 @@ def _reject(section: str, index: int, omissions: list[_Omission]) -> None:
         raise InvalidEntryError(section, index, omissions[0].key, what, f"write, for example, {lines}")
 
 
-def _omitted_in_fault(campaign: Campaign, fault: Fault, table: Row) -> Iterator[_Omission]:
-    if "target" not in table and not (fault.on_zookeeper or fault.targets_controller_only):
+def _omitted_in_fault(campaign: Campaign, spec: FaultSpec, table: Row) -> Iterator[_Omission]:
+    fault = spec.fault
+    if "target" not in table and spec.target == "controller" and not fault.targets_controller_only:
         written = (partition for spec in campaign.client_workloads for partition in spec.partitions)
         consequence = f"without `target`, {fault.kind} hits the controller, which may have no replica"
         yield _Omission("target", consequence, f'target = "leader-of:{next(written, "TOPIC-0")}"')

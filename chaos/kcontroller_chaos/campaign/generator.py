@@ -28,8 +28,8 @@ from kcontroller_chaos.campaign.roles import with_fitting_target
 from kcontroller_chaos.campaign.specs import GeneratorSpec
 from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS, default_target
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._counted import is_on_produce
 from kcontroller_chaos.faults._replacing import replaces_builtin
+from kcontroller_chaos.faults._requests import RequestFault, is_on_clients
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.probe.workload import Probe
 from kcontroller_chaos.workloads.produce import Produce
@@ -278,6 +278,8 @@ class _EpisodeGenerator:
         down = [action.target for action in kills]
         self._nodes = [node for node in campaign.cluster.ids if f"node:{node}" not in down]
         kinds = [kind for kind in map(campaign.catalogue.named, spec.faults) if not replaces_builtin(kind)]
+        if campaign.on_kafka and not campaign.cluster.controllers:  # episodes hold the requests between nodes
+            kinds = [kind for kind in kinds if not issubclass(kind, RequestFault)]
         self._faults = {kind.kind if kind.mode is None else f"{kind.kind}:{kind.mode}": kind for kind in kinds}
         self._partitions = _with_records(campaign) if len(self._nodes) > 1 else []
         self._replication = {partition: ReplicationEpisodes(partition) for partition in self._partitions}
@@ -328,9 +330,9 @@ def _fault(
         target = f"rack:{draw.choice(sorted(set(campaign.cluster.racks.values())))}"
     duration_us = min(_between(draw, spec.lasting_s), end_us - at_us)
     fault = _random_fault(campaign, name, draw)
-    if fault.on_zookeeper or needs_controller(fault):
-        target = default_target(fault)
-    elif is_on_produce(fault) and target.startswith("leader-of:"):
+    if fault.on_zookeeper or needs_controller(fault) or (is_on_clients(fault) and campaign.on_kafka):
+        target = default_target(fault, on_kafka=campaign.on_kafka)
+    elif is_on_clients(fault) and target.startswith("leader-of:"):
         written = _written_partitions(campaign)
         target = f"leader-of:{draw.choice(written)}" if written else "random"
     return Action(
@@ -347,6 +349,8 @@ def _fault(
 def _random_fault(campaign: Campaign, name: str, draw: random.Random) -> Fault:
     """Calls `generate_random`, which may be plugin code. Raises UsageError if it fails."""
     kind = campaign.catalogue.named(name)
+    if issubclass(kind, RequestFault) and campaign.on_kafka and not campaign.cluster.controllers:
+        return kind.generate_for_kafka(draw)
     plugin = campaign.catalogue.kind(kind.kind).plugin
     try:
         fault = load_with_timeout(kind.__module__, lambda: kind.generate_random(draw))

@@ -219,7 +219,8 @@ def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str
     if default is REQUIRED and types is PARAMETER_TYPES:
         raise TypeError(f"{field.name} has no default")
     is_list = isinstance(default, tuple) if key.type == "any" else key.type in _TUPLES
-    if default is not REQUIRED and (problem := key.check(list(default) if is_list else default)):
+    is_unset = default is REQUIRED or default == ""
+    if not is_unset and (problem := key.check(list(default) if is_list else default)):
         raise TypeError(f"invalid default for {field.name}: {problem[0]}")
     return key
 

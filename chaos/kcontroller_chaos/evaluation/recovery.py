@@ -19,7 +19,7 @@ from kcontroller_chaos.checking import controller_id
 from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
 from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_changes
 from kcontroller_chaos.evaluation.recovery_waits import Waits, waited_us
-from kcontroller_chaos.faults._counted import MAX_COUNT
+from kcontroller_chaos.faults._requests import MAX_COUNT
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
 from pytest_kcontroller.model.workload_target import is_workload_target

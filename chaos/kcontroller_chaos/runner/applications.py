@@ -19,11 +19,22 @@ from kcontroller_chaos.workloads.topic_logs import LEADER_S, is_unwritten
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import WorkloadError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.history import NodeRefusedRequest, Record, WorkloadAwaited, WorkloadCrashed
+from pytest_kcontroller.model.history import (
+    FaultAsked,
+    NodeRefusedRequest,
+    Record,
+    RequestDisturbed,
+    WorkloadAwaited,
+    WorkloadCrashed,
+    WorkloadRestarted,
+)
+from pytest_kcontroller.model.request_faults import FATAL
 from pytest_kcontroller.runtime.nursery import Nursery, wait_done
 from pytest_kcontroller.runtime.ports import Clock
 
 POLL_US = 100_000
+EXIT_S = 60.0
+"""How long after a fatal error a program may exit, before KC_TIMEOUT_SCALE. Frameworks take half of it to shut down."""
 
 
 def producer_wait_s(specs: Iterable[WorkloadSpec]) -> float:
@@ -51,11 +62,33 @@ class Applications:
         self._record = record
         self._invariants = invariants
         self._applications: dict[str, _Application] = {}
+        self._used_excuses: set[int] = set()
+        """The `seq` of each hit request after which a process has exited."""
         self.has_fault_begun = False
 
     def add(self, workload: str, command: Command, copy: Copy) -> None:
         """Adds the workload's next copy."""
         self._applications.setdefault(workload, _Application(command, [])).copies.append(copy)
+
+    def excuse_exit(self, workload: str, copy: int, started_us: int, status: int) -> bool:
+        """Records a restart if the process may have met an error after which a program may exit.
+
+        The relay cannot tell which process sent a request, so each such error excuses the first exit that follows it.
+        """
+        command = self._applications[workload].command
+        has_endless_input = command.consumes or any(entry.get("source") for entry in command.expect)
+        if status == 0 and not has_endless_input:  # it has finished, and would repeat its work
+            return False
+        self._feed.poll()
+        since_us = max(started_us, self._clock.now_us() - scaled(EXIT_S) * 1e6)
+        asked = self._feed.of(FaultAsked.kind)
+        fatal = {event["fault"] for event in asked if event["parameters"].get("error") in FATAL}
+        for hit in self._feed.of(RequestDisturbed.kind):
+            if hit["fault"] in fatal and hit["t_us"] >= since_us and hit["seq"] not in self._used_excuses:
+                self._used_excuses.add(hit["seq"])
+                self._record(WorkloadRestarted(workload=workload, copy=copy, status=status, fault=hit["fault"]))
+                return True
+        return False
 
     async def handle_failure(self, error: WorkloadError, copy: int) -> None:
         """Records a crash that a fault can have caused. Raises WorkloadError for any other failure."""

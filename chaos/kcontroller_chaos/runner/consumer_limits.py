@@ -11,6 +11,7 @@ from kcontroller_chaos.faults._reactions import EXPIRY_TIMEOUTS
 from kcontroller_chaos.faults.graceful_stop import GracefulStop
 from kcontroller_chaos.faults.kill import Kill
 from kcontroller_chaos.workloads.command.workload import Command
+from pytest_kcontroller.model.request_faults import FATAL
 from pytest_kcontroller.model.workload_target import targets_of_copy
 
 
@@ -37,6 +38,7 @@ def overtime_s(campaign: Campaign, schedule: Schedule) -> float:
     kills = sum(
         action.target in targets and action.kind in (Kill.kind, GracefulStop.kind) for action in schedule.actions
     )
+    kills += sum(action.parameters.get("error") in FATAL for action in schedule.actions)  # each may end a consumer
     return OVERTIME_S + kills * longest_block_s(kills) + _lateness_s(campaign, schedule)
 
 

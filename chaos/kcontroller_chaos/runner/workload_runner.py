@@ -142,12 +142,22 @@ class WorkloadRunner:
         copy = Copy(process._ready)
         if self._applications is not None:
             self._applications.add(process.workload, command, copy)
+            copy.restarts_after = partial(self._restarts_after, self._applications, process, copy)
         if command.ready:
             self._ready.append(copy.ready)
         for target in targets_of_copy(process.workload, process.number):
             _, copies = self.targets.setdefault(target, (command, []))
             copies.append(copy)
         return copy
+
+    def _restarts_after(
+        self, applications: Applications, process: Process, copy: Copy, started_us: int, status: int
+    ) -> bool:
+        if not applications.excuse_exit(process.workload, process.number, started_us, status):
+            return False
+        copy.ready.clear()
+        copy.ready_again_s = self.ready_again_s(copy)
+        return True
 
     async def _run_copy(self, spec: WorkloadSpec, command: Command, process: Process, copy: Copy) -> None:
         try:

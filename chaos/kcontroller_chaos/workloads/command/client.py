@@ -98,6 +98,8 @@ class Client:
         """True if the client was still running when `stop` was called."""
         self.interrupted = False
         """True once a fault has called `kill` or `terminate`."""
+        self.is_excused = False
+        """True if it exited by itself after an injected error that allows that."""
         self.status: int | None = None
         """The exit status of the main process, once all processes have exited."""
 

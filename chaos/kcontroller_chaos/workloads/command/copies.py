@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from kcontroller_chaos.analysis.clients.applications.activity import Activity
@@ -25,6 +26,8 @@ class Copy:
     """How many of its processes faults have ended."""
     ready_again_s: float | None = None
     """The time for the next process to meet `ready`, if it is not the workload's `ready_s`."""
+    restarts_after: Callable[[int, int], bool] = lambda started_us, status: False
+    """Decides whether a process that has exited by itself gets a successor."""
     finished: bool = False
     """Whether the workload's task has ended, so that no process follows."""
 

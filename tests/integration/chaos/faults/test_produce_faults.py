@@ -15,7 +15,7 @@ import pytest
 from kcontroller_chaos.audit.leader.report import RESPONSES
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
-from kcontroller_chaos.faults._counted import MAX_COUNT, PRODUCE_WAIT_S
+from kcontroller_chaos.faults._requests import MAX_COUNT, REQUEST_WAIT_S
 from kcontroller_chaos.faults.produce_error import ERRORS
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.runner.run import Options, run_once
@@ -209,7 +209,7 @@ def lasted_s(outcome: Outcome) -> float:
 def test_a_fault_without_an_end_stops_at_its_limit(run: Run) -> None:
     outcome = run(producer(rate=1), fault(REJECT, count=1000))
     assert outcome.verdict == "held", outcome.details["parts"]
-    assert lasted_s(outcome) == pytest.approx(PRODUCE_WAIT_S, abs=0.1)
+    assert lasted_s(outcome) == pytest.approx(REQUEST_WAIT_S, abs=0.1)
     assert [event["trigger"] for event in outcome.events("trigger.missed")] == [
         "Produce request 1000 of the fault fault-0"
     ]

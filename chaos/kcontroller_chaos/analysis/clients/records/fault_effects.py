@@ -11,7 +11,8 @@ from typing import Literal, NamedTuple, TypedDict
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import ProduceDisturbed
+from pytest_kcontroller.model.history import ProduceDisturbed, RequestDisturbed
+from pytest_kcontroller.model.request_faults import Treatment
 from pytest_kcontroller.utils.text import printable, without_numbers
 
 BASELINE_WRITES = 200
@@ -100,7 +101,10 @@ def _errors(history: History, fault: str, writes: Iterable[WriteResult]) -> list
     counts = Counter[tuple[ErrorKind, str]]()
     for place, (error, count) in enumerate(failed.most_common()):
         counts["failed", error if place < MAX_ERRORS else ""] += count
-    for event in history.of(ProduceDisturbed):
-        if event["point"].endswith(f":{fault}"):
-            counts["rejected" if event["error"] else "unanswered", event["error"] or ""] += 1
+    injected = [event["error"] for event in history.of(ProduceDisturbed) if event["point"].endswith(f":{fault}")]
+    for hit in history.of(RequestDisturbed):
+        if hit["fault"] == fault and hit["request"] == "Produce" and hit["treatment"] != Treatment.HOLD:
+            injected.append(hit["error"])
+    for name in injected:
+        counts["rejected" if name else "unanswered", name or ""] += 1
     return [ErrorCount(kind=kind, error=error, count=count) for (kind, error), count in counts.items()]
