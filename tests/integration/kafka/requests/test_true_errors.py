@@ -30,6 +30,8 @@ ALL_CASES += [(request, LOST_REPLY) for request in CLIENT_REQUESTS]
 CASES = ALL_CASES if os.environ.get("KC_ALL_ERRORS") else ALL_CASES[::6]
 BEFORE_KAFKA_4 = ("AddPartitionsToTxn", "AddOffsetsToTxn")
 """Java's producer sends neither to Kafka 4."""
+NOT_FOR_AIOKAFKA = (("TxnOffsetCommit", "UNKNOWN_MEMBER_ID"), ("TxnOffsetCommit", "ILLEGAL_GENERATION"))
+"""Its request names no member."""
 OF_TRANSACTIONS = ("InitProducerId", *BEFORE_KAFKA_4, "TxnOffsetCommit", "EndTxn")
 
 
@@ -65,6 +67,7 @@ def check_copiers(cluster, chaos, java, new_topic):
         libraries = {"java": partial(java, "copy"), "confluent": partial(copiers.with_confluent_kafka, cluster)}
         if protocol == "classic":
             libraries["python"] = partial(copiers.with_kafka_python, cluster)
+        if protocol == "classic" and (request, error) not in NOT_FOR_AIOKAFKA:
             libraries["aio"] = partial(copiers.with_aiokafka, cluster)
         source = new_topic("source", VALUES)
         sinks = {new_topic(name): copy for name, copy in libraries.items()}
