@@ -39,7 +39,7 @@ def test_accepts_defaults_choices_and_bounds_of_every_mode(kind: Kind) -> None:
     for one in kind.classes:
         for key in parameters(one):
             for value in (key.default, *key.choices, key.minimum, key.maximum):
-                if value is not None:
+                if value not in (None, ""):
                     fault = {"kind": kind.name, key.name: value}
                     assert errors({"campaign": {"name": "x", "duration_s": 1}, "faults": [fault]}) == []
 
@@ -58,6 +58,7 @@ def test_shared_key_describes_each_kind() -> None:
     (key,) = (key for key in faults_section(BUILTIN).keys if key.name == "delay_ms")
     assert (key.default, key.minimum, key.maximum) == (None, 0, 86_400_000)
     assert key.help == (
+        "for hold_request: on Kafka: how long each request waits; 0 means until the healing (default 0); "
         "for late_ephemerals: delay between the end of the session and the deletion (default 1000); "
         "for latency: delay in each direction (default 200); "
         "for slow_close: delay before the other end sees the close (default 500)"
