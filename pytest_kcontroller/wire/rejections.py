@@ -35,7 +35,7 @@ def _with_error(kind: Any, error: ErrorCode) -> Any:
     struct = _blank(kind)
     hints = get_type_hints(kind)
     found = False
-    for name in hints.keys() & _ERRORS:
+    for name in filter(hints.__contains__, _ERRORS):
         setattr(struct, name, int(error))
         found = True
     if found and kind not in _WITH_INNER_ERRORS:
