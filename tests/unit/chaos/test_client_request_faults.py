@@ -4,6 +4,7 @@ import pytest
 
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.search import RunSpec
+from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.request_faults import FATAL, TRUE_ERRORS
 
@@ -82,3 +83,10 @@ def test_the_generator_draws_only_what_a_correct_program_survives():
         if error := action.parameters.get("error"):
             assert error in TRUE_ERRORS[action.parameters.get("request", "Produce")]
             assert error not in FATAL
+
+
+def test_the_plan_shows_the_schedule_of_the_chosen_backend(tmp_path, capsys):
+    file = tmp_path / "requests.toml"
+    file.write_text(HEAD + 'workload = [{ kind = "command", command = "true" }]\n' + listed('kind = "produce_error"'))
+    assert main(["campaign", "plan", str(file), "--backend", "kafka"]) == 0
+    assert "produce_error  brokers" in capsys.readouterr().out
