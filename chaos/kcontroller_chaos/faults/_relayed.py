@@ -20,7 +20,7 @@ from pytest_kcontroller.model.history import (
     TrafficProduced,
     TrafficRequests,
 )
-from pytest_kcontroller.model.request_faults import WITH_TOPICS, RequestRule
+from pytest_kcontroller.model.request_faults import WITH_GROUP, WITH_TOPICS, RequestRule
 from pytest_kcontroller.utils.wording import abridge
 
 BROKERS_TARGET = "brokers"
@@ -50,7 +50,7 @@ class Relayed:
             nodes=() if is_everywhere else tuple(member.node for member in self._members),
             topic=fault.topic,
             partition=(named_partition(on) or "") if fault.api in WITH_TOPICS else "",
-            group=fault.group,
+            group=fault.group or (_named_group(on) if fault.api in WITH_GROUP else ""),
             client_id=fault.client_id,
         )
         await on.cluster.capability(CLIENT_RELAY).arm(rule)
@@ -99,6 +99,12 @@ class Relayed:
         if self._fault.api in requests:
             seen.append("check the fault's target and filters, and that the error fits the client's state")
         return "; ".join(seen)
+
+
+def _named_group(on: Injection) -> str:
+    """Returns the group of the target `coordinator-of:GROUP`, whose broker may coordinate other groups too."""
+    name, _, group = on.target.partition(":")
+    return group if name == "coordinator-of" else ""
 
 
 def _is_hit(event: Event, on: Injection) -> bool:
