@@ -118,7 +118,9 @@ class Key:
         unknown = [name for name in names if name not in self.choices] if self.choices else []
         if not unknown:
             return None
-        return f"{unknown[0]!r} is not known", renamed_hint(unknown[0]) or nearest(unknown[0], self.choices)
+        name = unknown[0]
+        explanation = self.help if f"`{name}`" in self.help else ""
+        return f"{name!r} is not known", renamed_hint(name) or explanation or nearest(name, self.choices)
 
     def _is_expanded_file(self, table: dict[str, Any]) -> bool:
         """Whether the table has the shape with which campaign/expansion.py replaces a file name."""

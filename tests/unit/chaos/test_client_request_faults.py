@@ -31,6 +31,7 @@ COMMIT_ERROR = 'kind = "request_error", request = "OffsetCommit", error = "NOT_C
         ('kind = "request_error", request = "EndTxn"', "needs `error`.*PRODUCER_FENCED"),
         ('kind = "request_error", request = "Heartbeat", error = "COORDINATOR_LOAD_IN_PROGRESS"', "does not answer"),
         ('kind = "produce_error", error = "OUT_OF_ORDER_SEQUENCE_NUMBER"', "does not answer.*NOT_ENOUGH_REPLICAS"),
+        ('kind = "request_error", request = "Produce"', "which has `produce_error`"),
         ('kind = "drop_reply"', "needs a `request` that clients send"),
         ('kind = "hold_request", request = "StopReplica"', "StopReplica needs built-in nodes"),
         ('kind = "drop_reply", request = "Fetch", group = "billing"', "a Fetch request names no group"),
