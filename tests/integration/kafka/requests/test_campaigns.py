@@ -57,6 +57,7 @@ request = "{request}"
 error = "{error}"
 at_s = 0
 """
+OPTIONAL = "if_possible = true\n"
 GENERATED = """
 [generator]
 faults = ["produce_error", "request_error", "drop_reply", "hold_request", "kill"]
@@ -103,6 +104,13 @@ def test_a_fenced_service_is_restarted(run):
 def test_an_exit_after_a_rebalance_is_a_crash(run):
     faults = LISTED.format(request="TxnOffsetCommit", error="ILLEGAL_GENERATION")
     assert verdict_of(run(faults, nodes=1, duration_s=5, mode="exits"), "applications-stay-up") == "violated"
+
+
+def test_a_fault_that_hits_nothing_blocks_no_other(run):
+    unsent = LISTED.format(request="ConsumerGroupHeartbeat", error="NOT_COORDINATOR") + OPTIONAL + "duration_s = 13\n"
+    sent = LISTED.format(request="EndTxn", error="NOT_COORDINATOR") + OPTIONAL
+    kinds = kinds_of_events(run(unsent + sent, nodes=1, duration_s=14, mode=""), "engine")
+    assert kinds.count("fault.skipped") == kinds.count("fault.observed") == 1
 
 
 @pytest.mark.fixed_times("the generator chooses the times")
