@@ -38,6 +38,7 @@ PARAMETERS: Mapping[str, str] = {
     "hold_request": 'request = "UpdateMetadata"\nduration_s = 1',
     "pause": "duration_s = 2.5",
     "produce_error": f"duration_s = 1\n{PRODUCER}",
+    "request_error": 'request = "OffsetCommit"\nerror = "NOT_COORDINATOR"',
 }
 """Maps KIND[:MODE] to the TOML lines that replace `duration_s = 1`."""
 
