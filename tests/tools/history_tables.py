@@ -18,6 +18,7 @@ from pytest_kcontroller.model.history import (
     plugins,
     preference,
     program,
+    relay,
     timing,
 )
 from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, field_names, kinds
@@ -33,6 +34,7 @@ GROUPS: Mapping[str, ModuleType] = {
     "Engine and tests": engine,
     "Timed invariants": timing,
     "Faults": faults,
+    "Your clients on Kafka": relay,
     "ZooKeeper's log": transactions,
     "The log of a KRaft controller": kraft,
 }
