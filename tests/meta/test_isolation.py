@@ -7,10 +7,10 @@ from rules import ROOT, sources
 WHOLE_MACHINE = re.compile(r"psutil\.(process_iter|pids|net_connections|cpu_percent)\(|getloadavg\(|/proc/net/")
 FILTERED = {
     "tests/integration/docker/test_contained_system.py",
-    "tests/integration/fixtures/lifecycle/test_sigkill.py",
     "tests/integration/infra/test_embedded_zookeeper.py",
     "tests/integration/kafka/test_kafka_release.py",
     "tests/integration/sim/test_zookeeper_contract.py",
+    "tests/tools/marked_processes.py",
 }
 """These files select from the machine's lists by a path, a mark or a port that only their test has."""
 

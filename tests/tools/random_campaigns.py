@@ -23,7 +23,9 @@ from kcontroller_chaos.catalogue import load_catalogue, placement
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._requests import needs_of_fault
 from kcontroller_chaos.injection import Placement
+from pytest_kcontroller.cluster.capabilities import CLIENT_RELAY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import kafka_config
 
@@ -87,6 +89,11 @@ SELECTORS = {
 """The other selectors reproduce old bugs, or elect no leader."""
 
 
+def on_built_in_nodes(fault: type[Fault]) -> list[Key]:
+    """Returns the parameters that do not need the relay in front of Kafka's brokers."""
+    return [key for key in parameters(fault) if not key.help.startswith("on Kafka:")]
+
+
 def write_campaign(seed: int, directory: Path) -> Path:
     """Writes the campaign of this seed, with its layout and plan, and returns its file."""
     directory.mkdir(parents=True, exist_ok=True)
@@ -125,6 +132,7 @@ class Draft:
     def files(self) -> dict[str, str]:
         """Returns the text of each file by its name."""
         head = {"name": f"random-{self.seed}", "duration_s": self.duration_s, "seeds": f"{self.seed}"}
+        head["fault_during_plan"] = False  # random faults may miss a plan
         if self.seed % 5 == 0:
             head["concurrent_topics"] = True
         document: Table = {"campaign": head | self.some({"overtime_s": 900}), "cluster": self.cluster()}
@@ -307,9 +315,10 @@ class Draft:
         while True:
             kind = self.draw.choice(list(FAULTS.values())).kind if self.chance(0.5) else self.draw.choice(KINDS)
             fault: type[Fault] = self.draw.choice([each for each in FAULTS.values() if each.kind == kind])
-            values = self.values(parameters(fault))
+            values = self.values(on_built_in_nodes(fault))
             try:
-                if CATALOGUE.kinds[kind].fault(fault.mode, values).check_placement(at) is None:
+                drawn = CATALOGUE.kinds[kind].fault(fault.mode, values)
+                if drawn.check_placement(at) is None and CLIENT_RELAY not in needs_of_fault(drawn):
                     break
             except UsageError:
                 continue
@@ -321,7 +330,7 @@ class Draft:
         topic = self.draw.choice(list(self.partitions))
         single = ["controller", "new-controller", "random", "random", "owner-of:/controller"]
         single += [f"node:{self.draw.choice(self.ids)}", *[f"leader-of:{topic}-0"] * 2]
-        groups = ["others", *(f"rack:{rack}" for rack in list(self.racks.values())[:1])]
+        groups = ["others", "brokers", *(f"rack:{rack}" for rack in list(self.racks.values())[:1])]
         if self.chance(0.2):
             point = f"{self.draw.choice(placement.POINTS)}:{round(self.number(1, 8))}"
             entry = {"target": self.draw.choice([*single, *["any"] * 4]), "when": point, "at_s": self.time_s()}

@@ -23,7 +23,8 @@ SIM_ONLY = ("late_ephemerals", *POWER_FAILURES)
 SIZED = ("disk_full",)
 BUILTIN_ONLY = ("clock_jump", "drop_reply", "hold", "hold_request", "produce_error", "session_expiry:client")
 STALLS = ("stall:controller-events", "stall:sender")
-PROGRAMS_ONLY = ("zookeeper_wipe",)
+NOWHERE = ("request_error", "zookeeper_wipe")
+"""These need a user's client or service."""
 UNSUPPORTED = {
     "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINER_ONLY, *SERVERS, "zookeeper_isolate_server"),
     "process": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY),
@@ -55,7 +56,7 @@ def test_every_fault_is_observed_and_healed_on_one_cluster(
 
 @pytest.mark.parametrize("name", backends.NAMES)
 def test_unsupported_faults_per_backend(name: str) -> None:
-    assert sorted(fault_table.unsupported(backends.backend(name))) == sorted((*UNSUPPORTED[name], *PROGRAMS_ONLY))
+    assert sorted(fault_table.unsupported(backends.backend(name))) == sorted((*UNSUPPORTED[name], *NOWHERE))
 
 
 def test_stored_times_cover_all_supported_faults() -> None:

@@ -406,15 +406,14 @@ def test_a_real_timeout_does_not_count_as_the_injected_error(run: Run) -> None:
 
 
 @EACH_FAULT
-def test_the_kafka_backend_refuses_the_fault(
+def test_the_kafka_backend_refuses_the_fault_without_a_users_client(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], keys: dict[str, object]
 ) -> None:
     file = tmp_path / "produce.toml"
     file.write_text(CAMPAIGN.format(duration_s=3) + producer() + fault(keys))
     assert main(["campaign", "run", str(file), "--backend", "kafka", "--out", str(tmp_path / "runs")]) == 2
     error = capsys.readouterr().err
-    assert "backend 'kafka' does not support hold points" in error
-    assert f"which the fault {keys['kind']} needs" in error
+    assert f"{keys['kind']} spares the built-in workloads" in error
     assert not (tmp_path / "runs").exists()
 
 

@@ -13,12 +13,11 @@ import pytest
 from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.catalogue import actions, placement
-from kcontroller_chaos.catalogue.key import parameters
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from tests.tools.false_alarms import problems, run_campaign
-from tests.tools.random_campaigns import CATALOGUE, FAULTS, MAX_LAG_MS, MAX_SESSION_MS, Draft
+from tests.tools.random_campaigns import CATALOGUE, FAULTS, MAX_LAG_MS, MAX_SESSION_MS, Draft, on_built_in_nodes
 from tests.tools.tiers import exhaustive_except_every
 
 pytestmark = pytest.mark.simulated
@@ -63,7 +62,7 @@ def declared() -> Iterator[str]:
     for section in keys.sections(CATALOGUE):
         common = {"faults": placement.FAULT_KEYS, "workload": keys.WORKLOAD_KEYS}.get(section.name, section.keys)
         yield from (f"{section.name}.{key.name}" for key in common)
-    owners = {name: parameters(fault) for name, fault in FAULTS.items()}
+    owners = {name: on_built_in_nodes(fault) for name, fault in FAULTS.items()}
     owners |= {name: actions.keys_of(name) for name in ACTIONS}
     owners |= {name: workload.keys for name, workload in CATALOGUE.workloads.items()}
     yield from (f"kind {name}" for name in (*owners, *KINDS, "none"))
