@@ -17,7 +17,6 @@ import tempfile
 from pathlib import Path
 
 from revisions import ROOT, environment_of, worktree
-from unused_plugin import children_cpu_s
 
 HEAD = """
 import psutil
@@ -47,6 +46,8 @@ def test_it(kcluster):
     produce(kcluster, "orders", 1000, 100)
     consume(kcluster, "orders", 1000)
     kcluster.check()
+    processes = [psutil.Process(), *psutil.Process().children(recursive=True)]
+    print("=", sum(sum(process.cpu_times()[:4]) for process in processes))
 """
 COSTS = """
 def cpu_s(module):
@@ -69,17 +70,18 @@ def test_it(kcluster):
 """
 
 
-def run_test(tree: Path, test: str) -> str:
+def run_test(tree: Path, test: str) -> list[str]:
+    """Returns what the test printed after `= `."""
     with tempfile.TemporaryDirectory() as directory:
         Path(directory, "test_it.py").write_text(HEAD + test, encoding="utf-8")
         command = [sys.executable, "-m", "pytest", "-qs", f"--basetemp={directory}/base"]
-        return subprocess.check_output(command, cwd=directory, env=environment_of(tree), text=True)
+        output = subprocess.check_output(command, cwd=directory, env=environment_of(tree), text=True)
+    return [line.removeprefix("= ") for line in output.splitlines() if line.startswith("= ")]
 
 
 def ordinary_cpu_s(tree: Path) -> float:
-    started_s = children_cpu_s()
-    run_test(tree, ORDINARY)
-    return children_cpu_s() - started_s
+    (seconds,) = run_test(tree, ORDINARY)
+    return float(seconds)
 
 
 def main() -> None:
@@ -94,8 +96,7 @@ def main() -> None:
     for before_s, now_s in rounds:
         print(f"ordinary test: {before_s:.1f} s with {args.against}, {now_s:.1f} s now")
     print(f"median ratio: {statistics.median(now_s / before_s for before_s, now_s in rounds):.2f}")
-    lines = run_test(ROOT, COSTS).splitlines()
-    print("\n".join(line.removeprefix("= ") for line in lines if line.startswith("= ")))
+    print("\n".join(run_test(ROOT, COSTS)))
 
 
 if __name__ == "__main__":
