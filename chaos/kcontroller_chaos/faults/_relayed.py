@@ -89,7 +89,7 @@ class Relayed:
             requests.update(event["requests"])
         if not requests:
             spared = "it spares `kcluster.produce` and the built-in workloads"
-            return f"{missed}, because no client of yours sent any request; {spared}"
+            return f"{missed}, because your clients sent no request; {spared}"
 
         counts = ", ".join(f"{request} ({count:,})" for request, count in requests.most_common())
         seen = [f"{missed}; these passed: {counts}"]
