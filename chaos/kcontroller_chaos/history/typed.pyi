@@ -642,6 +642,11 @@ class TrafficCommittedLine(Line):
     group: ReadOnly[str]
     offsets: ReadOnly[Mapping[str, int]]
 
+class TrafficFetchBeganLine(Line):
+    kind: ReadOnly[Literal["traffic.fetch-began"]]
+    client_id: ReadOnly[str]
+    offsets: ReadOnly[Mapping[str, int]]
+
 class TrafficFetchedLine(Line):
     kind: ReadOnly[Literal["traffic.fetched"]]
     client_id: ReadOnly[str]
@@ -1025,6 +1030,8 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.TrafficAssigned], /) -> tuple[TrafficAssignedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.TrafficCommitted], /) -> tuple[TrafficCommittedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficFetchBegan], /) -> tuple[TrafficFetchBeganLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.TrafficFetched], /) -> tuple[TrafficFetchedLine, ...]: ...
     @overload

@@ -11,7 +11,7 @@ from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
-from kcontroller_chaos.invariants.producers_recover import ProducersRecover
+from kcontroller_chaos.runner.producers import Producers
 from kcontroller_chaos.workloads.command.client import ClientExitError
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
@@ -24,15 +24,12 @@ from pytest_kcontroller.model.history import (
     NodeRefusedRequest,
     Record,
     RequestDisturbed,
-    WorkloadAwaited,
     WorkloadCrashed,
     WorkloadRestarted,
 )
 from pytest_kcontroller.model.request_faults import FATAL
-from pytest_kcontroller.runtime.nursery import Nursery, wait_done
 from pytest_kcontroller.runtime.ports import Clock
 
-POLL_US = 100_000
 EXIT_S = 60.0
 """How long after a fatal error a program may exit, before KC_TIMEOUT_SCALE. Frameworks take half of it to shut down."""
 
@@ -65,10 +62,12 @@ class Applications:
         self._used_excuses: set[int] = set()
         """The `seq` of each hit request after which a process has exited."""
         self.has_fault_begun = False
+        self.producers = Producers(cluster, feed, clock, record, invariants)
 
     def add(self, workload: str, command: Command, copy: Copy) -> None:
         """Adds the workload's next copy."""
         self._applications.setdefault(workload, _Application(command, [])).copies.append(copy)
+        self.producers.add(workload, command, copy)
 
     def excuse_exit(self, workload: str, copy: int, started_us: int, status: int) -> bool:
         """Records a restart if the process may have met an error after which a program may exit.
@@ -126,31 +125,5 @@ class Applications:
         return False
 
     async def wait_for_producers(self, healed_us: int) -> None:
-        """Waits for one more acknowledgement of each running producer, unless its input decides what it must do."""
-        if not self.has_fault_begun or ProducersRecover.name not in self._invariants:
-            return
-        since_us = max(self._clock.now_us(), healed_us + AFTER_HEALING_US)
-        async with Nursery() as tasks:
-            waits = []
-            for workload, (command, copies) in self._applications.items():
-                if command.catches_up:
-                    continue
-                for number in range(len(copies)):
-                    event = WorkloadAwaited(workload=workload, copy=number, healed_us=healed_us, since_us=since_us)
-                    waits.append(tasks.start(self._wait_for_producer(event), name=f"wait for {workload}/{number}"))
-            for wait in waits:
-                await wait_done(wait)
-
-    async def _wait_for_producer(self, wait: WorkloadAwaited) -> None:
-        """Records `wait` when it ends. A copy that has printed nothing yet may still be a producer."""
-        command, copies = self._applications[wait.workload]
-        copy = copies[wait.copy]
-        activity = copy.activity
-        until_us = wait.since_us + round(scaled(command.catch_up_s) * 1e6)
-        while not copy.finished and (activity.is_producer or not activity.printed):
-            latest = activity.acknowledgements[-1:]
-            has_recovered = any(ack.shows_recovery(wait.healed_us, wait.since_us) for ack in latest)
-            if has_recovered or self._clock.now_us() >= until_us:
-                self._record(wait)
-                return
-            await self._clock.sleep_us(POLL_US)
+        if self.has_fault_begun:
+            await self.producers.wait_at_end(healed_us)

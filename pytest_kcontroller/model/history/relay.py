@@ -67,6 +67,16 @@ class TrafficProduced(TrafficEvent):
 
 
 @event
+class TrafficFetchBegan(TrafficEvent):
+    """A connection fetched from partitions for the first time. Built-in nodes record this too."""
+
+    kind = "traffic.fetch-began"
+    text = "{client_id} begins to fetch"
+    client_id: ClientId
+    offsets: Annotated[Mapping[str, int], About("partition -> the offset of that fetch")]
+
+
+@event
 class TrafficFetched(TrafficEvent):
     """The offsets from which the consumers with one id fetched. A partition appears only if its offset has changed."""
 
