@@ -140,7 +140,7 @@ def _written_partitions(campaign: Campaign) -> list[TopicPartition]:
         if isinstance(spec.workload, Produce | Probe):
             written += spec.partitions
         elif isinstance(spec.workload, Command):
-            topics = [entry["topic"] for entry in spec.workload.expect]
+            topics = [entry["topic"] for entry in spec.workload.expect if "topic" in entry]
             written += [partition for partition in spec.partitions if partition.topic in topics]
     return written
 

@@ -17,6 +17,8 @@ from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS
 from kcontroller_chaos.catalogue.workloads import WorkloadKind
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads import Workload
+from kcontroller_chaos.workloads._contents import NUMBER
+from kcontroller_chaos.workloads.command.expect import output_topics
 from kcontroller_chaos.workloads.command.workload import WITHOUT_COPIES, Command
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing, health_checks_in
@@ -30,8 +32,11 @@ MAX_PRODUCERS = 5000
 """A gate needs a producer for each partition. More than `MAX_PROCESSES` run only in a simulation."""
 
 
-def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue) -> tuple[WorkloadSpec, ...]:
-    """Returns the `[[workload]]` entries that run clients. Raises InvalidEntryError."""
+def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, stored: bool) -> tuple[WorkloadSpec, ...]:
+    """Returns the `[[workload]]` entries that run clients. Raises InvalidEntryError.
+
+    In a `stored` campaign, a producer may have only outputs to write to, as earlier releases allowed.
+    """
     topics = {row["name"]: row["partitions"] for row in rows["topics"]}
     specs: list[WorkloadSpec] = []
     for index, row in enumerate(rows["workload"]):
@@ -42,15 +47,31 @@ def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue) -> tuple
         try:
             if problem := kind.call(partial(_problem, workload, topics)):
                 raise InvalidEntryError("workload", index, *problem)
-            spec = kind.call(partial(_spec, name, workload, kind.plugin, topics))
+            usable = topics
+            if isinstance(workload, Produce) and not workload.topic:
+                usable = _without_outputs(topics, rows["workload"])
+            if topics and not usable and not stored:
+                what = "every topic is an output of an `expect`, so produce has none to write to"
+                hint = "add the application's input to [[topics]], or remove this workload"
+                raise InvalidEntryError("workload", index, "kind", what, hint)
+            spec = kind.call(partial(_spec, name, workload, kind.plugin, usable or topics))
         except InvalidKeyError as error:
             raise InvalidEntryError("workload", index, error.key, error.what, error.hint) from error
         if spec.processes > (limit := MAX_PRODUCERS if isinstance(workload, Produce) else MAX_PROCESSES):
             what = f"{workload.kind} would run {spec.processes:,} clients; the limit is {limit:,}"
             raise InvalidEntryError("workload", index, "kind", what, "use fewer partitions or fewer clients")
         _check_topics_stay(spec, rows["workload"])
+        _check_key_survives(index, spec, rows["topics"])
         specs.append(replace(spec, stated_keys=row["stated_keys"]))
     return tuple(specs)
+
+
+def _without_outputs(topics: Mapping[str, int], rows: Sequence[Row]) -> dict[str, int]:
+    """Leaves out the topics in which a producer's records would pass for those of an application."""
+    commands = [row["clients"] for row in rows if isinstance(row.get("clients"), Command)]
+    valid = [command for command in commands if command.check(topics) is None]  # the others get their own error
+    outputs = {name for command in valid for name in output_topics(command.expect)}
+    return {name: size for name, size in topics.items() if name not in outputs}
 
 
 def check_commands(rows: Sequence[Row], program: Program | None) -> None:
@@ -146,3 +167,13 @@ def _check_topics_stay(spec: WorkloadSpec, rows: Sequence[Row]) -> None:
                 what = f"this action deletes the topic {deleted[0]!r}, which the workload {spec.id} uses"
                 hint = "delete another topic, or set the workload's `topic` to one that stays"
                 raise InvalidEntryError("workload", index, "topic", what, hint)
+
+
+def _check_key_survives(index: int, spec: WorkloadSpec, topics: Sequence[Row]) -> None:
+    """Rejects a constant key in a compacted topic, whose records would look lost."""
+    if not isinstance(spec.workload, Produce) or not spec.workload.key or NUMBER in spec.workload.key:
+        return
+    for topic in topics:
+        if topic["name"] in spec.topics and "compact" in str(topic["config"].get("cleanup.policy")):
+            what = f"{topic['name']!r} is compacted, so Kafka may keep only the last record with this key"
+            raise InvalidEntryError("workload", index, "key", what, "put {n} into the key")

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
-from itertools import count
+from itertools import islice
 from typing import Any
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.injection import KeyProblem
+from kcontroller_chaos.workloads._contents import content_problem, contents
 from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload, complete_batch, invoke_batch, up_to
 from kcontroller_chaos.workloads.process import Process
 from pytest_kcontroller.cluster.records import ACKS_ALL, Producer
@@ -28,6 +29,9 @@ class Produce(RecordWorkload):
 
     kind = "produce"
 
+    topic: str = parameter("", "one of `[[topics]]`; empty means all that no `expect` names as output")
+    value: str = parameter("", "each record's value, in which `{n}` is a unique number of nine digits")
+    key: str = parameter("", "each record's key, which may have the same `{n}`")
     rate: float = parameter(
         5, "bursts per second of each client; lower in a gate with many partitions", least=MIN_RATE, most=MAX_RATE
     )
@@ -77,19 +81,20 @@ class Produce(RecordWorkload):
         if self.request_timeout_s > self.timeout_s:
             what = f"a request cannot have {self.request_timeout_s:g} s if the whole send has {self.timeout_s:g} s"
             return "request_timeout_s", what, f"remove `timeout_s`, which then defaults to {DELIVERY_TIMEOUT_S} s"
-        return super().check(topics)
+        return content_problem(self.value, self.key) or super().check(topics)
 
     async def run(self, on: Process) -> None:
         with self._client(on, whole_timeout=bool(self.request_timeout_s)) as (client, partition):
             retries = self.retry_same_leader and client.whole_timeout
             producer = Producer(client, acks=self._acks, idempotent=self.idempotent, retry_same_leader=retries)
-            numbers = count()
+            unsent = contents(on, self.value, self.key, clients=self.processes(on.partitions))
             needs_key = False
             while await on.tick(self.rate):
                 for _ in range(up_to(on.rng, self.burst)):
-                    values = [f"{on.workload}/{on.number}/{next(numbers)}" for _ in range(up_to(on.rng, self.batch))]
-                    operations = invoke_batch(on, partition, values, acks=self._acks, idempotent=self.idempotent)
-                    data = [value.encode() for value in values]
+                    batch = list(islice(unsent, up_to(on.rng, self.batch)))
+                    operations = invoke_batch(on, partition, batch, acks=self._acks, idempotent=self.idempotent)
+                    data = [content.value.encode() for content in batch]
+                    keys = [content.key.encode() for content in batch] if self.key else None
                     send = partial(
                         producer.send,
                         partition,
@@ -97,8 +102,8 @@ class Produce(RecordWorkload):
                         timestamp_ms=on.clock.wall_ms(),
                         timeout_s=self._send_timeout_s,
                     )
-                    sent = await send(data if needs_key else None)
-                    if not needs_key and (sent.type, sent.error) == (FAIL, ErrorCode.INVALID_RECORD.name):
+                    sent = await send(data if needs_key else keys)
+                    if not (needs_key or keys) and (sent.type, sent.error) == (FAIL, ErrorCode.INVALID_RECORD.name):
                         needs_key = True  # the topic is compacted; with unique keys, it keeps every record
                         sent = await send(data)
                     complete_batch(operations, sent)

@@ -76,4 +76,13 @@ def recorded_keys(workload: Workload) -> dict[str, Any]:
 def _without_secrets(value: object) -> object:
     if isinstance(value, Mapping):
         return sorted(value)
+    if isinstance(value, tuple):
+        return tuple(map(_with_hidden_command, value))
     return hide_secrets(value) if isinstance(value, str) else value
+
+
+def _with_hidden_command(entry: object) -> object:
+    """Hides the secrets in the `command` of a listed table, such as an entry of `expect`."""
+    if isinstance(entry, Mapping) and isinstance(command := entry.get("command"), str):
+        return {**entry, "command": hide_secrets(command)}
+    return entry

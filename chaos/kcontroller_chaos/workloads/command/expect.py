@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Any
 
 from pytest_kcontroller.utils.suggestions import nearest
@@ -11,8 +12,10 @@ from pytest_kcontroller.utils.suggestions import nearest
 _IDENTITY = re.compile(r"value|key|(header|json):.+")
 _TYPES: Mapping[str, type] = {
     "topic": str,
+    "command": str,
     "alternatives": list,
     "source": str,
+    "where": str,
     "messages": list,
     "identity": str,
     "source_identity": str,
@@ -24,18 +27,25 @@ _TYPES: Mapping[str, type] = {
 }
 _TYPE_NAMES: Mapping[type, str] = {str: "a string", list: "a list", bool: "true or false"}
 _EXAMPLE = 'write expect = [{topic = "invoices", source = "orders"}]'
+_ONLY_OF_TOPICS = ("alternatives", "alternative_identity", "in_order", "order_without_keys", "final_values")
+
+
+def output_topics(entries: Sequence[Mapping[str, Any]]) -> list[str]:
+    """Returns the topics in which messages are expected. An entry with `command` has none."""
+    return [name for entry in entries if "topic" in entry for name in (entry["topic"], *entry.get("alternatives", ()))]
 
 
 def expect_problem(entries: Sequence[Any], topics: Collection[str]) -> tuple[str, str] | None:
     """Returns the message and hint of the first problem."""
     for entry in entries:
-        if not isinstance(entry, Mapping) or "topic" not in entry:
-            return "each entry must be a table with a `topic`", _EXAMPLE
-        if problem := next(_key_problems(entry, topics), None) or next(_conflicts(entry), None):
+        if not isinstance(entry, Mapping) or ("topic" in entry) == ("command" in entry):
+            return "each entry must be a table with either `topic` or `command`", _EXAMPLE
+        if problem := next(chain(_key_problems(entry, topics), _command_problems(entry), _conflicts(entry)), None):
             return problem
-    if len({entry["topic"] for entry in entries}) < len(entries):
+    named = [entry["topic"] for entry in entries if "topic" in entry]
+    if len(set(named)) < len(named):
         return "a topic has two entries", "to merge several sources, print `expect` steps"
-    outputs = [name for entry in entries for name in (entry["topic"], *entry.get("alternatives", ()))]
+    outputs = output_topics(entries)
     if repeated := [name for name in outputs if outputs.count(name) > 1]:
         return f"the alternative {repeated[0]!r} is named twice", "give each entry dedicated alternatives"
     return None
@@ -57,20 +67,43 @@ def _key_problems(entry: Mapping[str, Any], topics: Collection[str]) -> Iterator
             yield f"{value!r} is not one of [[topics]]", nearest(str(value), topics)
         elif key in ("identity", "source_identity", "alternative_identity") and not _IDENTITY.fullmatch(str(value)):
             yield f"{value!r} is not an identity", 'use "value", "key", "header:NAME" or "json:FIELD"'
+        elif key == "where":
+            yield from _pattern_problems(entry[key])
+
+
+def _pattern_problems(pattern: str) -> Iterator[tuple[str, str]]:
+    try:
+        re.compile(pattern)
+    except (re.PatternError, OverflowError, RecursionError) as error:
+        yield f"`where` is not a regular expression: {error}", "put a backslash before a literal ( [ { * + or ?"
+
+
+def _command_problems(entry: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    if "command" not in entry:
+        return
+    if "source" not in entry and "messages" not in entry:
+        yield "an entry with `command` needs `source` or `messages`", 'name its input topic, as in source = "orders"'
+    for key in _ONLY_OF_TOPICS:
+        if key in entry:
+            yield f"`{key}` needs `topic`, because a command's lines have no partitions or keys", f"remove `{key}`"
+    if (identity := entry.get("identity", "value")).partition(":")[0] in ("key", "header"):
+        hint = f'for the input, write source_identity = "{identity}"'
+        yield f"a command's lines have no keys or headers, so `identity` cannot be {identity!r}", hint
 
 
 def _conflicts(entry: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     messages = entry.get("messages", ())
     if "source" in entry and "messages" in entry:
         yield "an entry has both `source` and `messages`", "remove one of them"
-    if entry.get("source") == entry["topic"]:
+    if "topic" in entry and entry.get("source") == entry["topic"]:
         yield "`source` is the entry's own topic", _EXAMPLE
     if entry.get("source") in entry.get("alternatives", ()):
         yield "`source` is one of the entry's `alternatives`", "list only output topics"
     if "alternative_identity" in entry and not entry.get("alternatives"):
         yield "`alternative_identity` needs `alternatives`", 'add alternatives = ["dead-letters"]'
-    if "source_identity" in entry and "source" not in entry:
-        yield "`source_identity` needs `source`", _EXAMPLE
+    for key in ("source_identity", "where"):
+        if key in entry and "source" not in entry:
+            yield f"`{key}` needs `source`", _EXAMPLE
     if entry.get("order_without_keys") and not entry.get("in_order"):
         yield "`order_without_keys` needs `in_order`", "add in_order = true"
     if any(type(message) not in (str, int) for message in messages):
