@@ -22,7 +22,7 @@ _PLUGIN_OPTION = re.compile(rf"(?i)[\w.-]*(?:{_WORD}|[-._]pwd|{_ACCOUNT}{_ENDING
 
 _SETTING = re.compile(r"(?i)true|false|yes|no|on|off|\d{1,3}|\{[a-z_]+(:\w+)?\}(/\S*)?|")
 """The values that are no secret, whatever their name."""
-_ASSIGNED_PASSWORD = re.compile(r"""(?i)passw(or)?d=\\?["']?[^\s"'\\;&]""")
+_ASSIGNED_PASSWORD = re.compile(r"""(?i)passw(or)?d=\\?["']?(?!\{sasl_password\})[^\s"'\\;&]""")
 _URL_WITH_PASSWORD = re.compile(r"(?i)://[^/?#\s:]*:[^/?#\s]+@|://\S*[?&;]password=[^&;\s]")
 
 _LOGIN_OPTION = re.compile(r"(?i:-u|--user|digest)")

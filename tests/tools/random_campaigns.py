@@ -22,6 +22,7 @@ from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.catalogue import load_catalogue, placement
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, parameters
 from kcontroller_chaos.catalogue.limits import LIMITS
+from kcontroller_chaos.catalogue.needs import Need
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._requests import needs_of_fault
 from kcontroller_chaos.injection import Placement
@@ -151,7 +152,8 @@ class Draft:
         document["invariants"] = self.invariants(deposes="depose" in repr(document), grows="add_node" in repr(document))
         document["thresholds"] = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
         document["thresholds"]["max_records_lost"] = math.inf  # many of these faults and settings lose records
-        document["thresholds"] |= self.some({limit.name: 10**9 for limit in LIMITS if not limit.program}, 0.05)
+        limits = [limit for limit in LIMITS if not limit.program and Need.RESPAWN not in limit.needs]
+        document["thresholds"] |= self.some({limit.name: 10**9 for limit in limits}, 0.05)
         if self.chance(0.05):
             known = {"invariant": "leader-in-isr", "faults": ["kill"], "reason": "none", "until": date(2999, 1, 1)}
             document["expected"] = [known]
@@ -255,7 +257,7 @@ class Draft:
         return {"layout": "layout.txt", "layout_configs": self.chance(0.5)}
 
     def client(self, kind: str) -> Table:
-        drawn = [key for key in CATALOGUE.workloads[kind].keys if key.name != "ready_s"]
+        drawn = [key for key in CATALOGUE.workloads[kind].keys if key.name not in ("ready_s", "value", "key")]
         entry = {"kind": kind, **self.values(drawn)}
         if entry.get("idempotent"):
             entry["acks"] = "all"

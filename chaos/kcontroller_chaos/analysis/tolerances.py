@@ -76,6 +76,8 @@ CLIENT_IDLE_INTERVALS = 2
 """A client may be idle for this many of its usual intervals between writes."""
 AFTER_HEALING_US = 5_000_000
 """For this long after healing, an acknowledgement or a passed health check may still show the state from before a fault."""
+CLIENT_EXIT_US = 60_000_000
+"""For this long after healing, a fault can still end a client: its timeouts run out, and its framework shuts down."""
 WRITE_BACK_US = 30_000_000
 """When appended data is on disk without a flush: Linux's default of vm.dirty_expire_centisecs."""
 

@@ -1,4 +1,7 @@
-"""Rejects a gate in which a default, or a fault's own probe, would decide the outage."""
+"""Rejects a gate in which a default, or a fault's own probe, would decide the outage.
+
+The rule on modes also applies to a campaign that tests a user's Kafka client.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import CutFault
 from kcontroller_chaos.faults._replacing import effects_of
 from kcontroller_chaos.faults.latency import LatencyClient
+from kcontroller_chaos.workloads.command.workload import Command
 
 _CONTROL = "control"
 _NOTICED_MODES = ("all", "client", "data", "zookeeper")
@@ -40,9 +44,21 @@ def check_gate(campaign: Campaign, document: Mapping[str, Any]) -> None:
         _reject("generator", 0, list(_omitted_in_generator(campaign, document["generator"])))
 
 
-def _reject(section: str, index: int, omissions: list[_Omission]) -> None:
+def check_modes_stated(campaign: Campaign, document: Mapping[str, Any]) -> None:
+    """Like `check_gate`, for the modes alone, if a `command` runs on brokers. It would hold without meeting the fault."""
+    if "system" in document or not any(isinstance(spec.workload, Command) for spec in campaign.client_workloads):
+        return
+    subject = "a campaign with a `command`"
+    for index, (spec, table) in enumerate(zip(campaign.faults, document.get("faults", ()), strict=True)):
+        _reject("faults", index, list(_omitted_mode(campaign, spec.fault, table)), subject)
+    if "generator" in document:
+        _reject("generator", 0, list(_omitted_generated_modes(campaign, document["generator"])), subject)
+
+
+def _reject(section: str, index: int, omissions: list[_Omission], subject: str = "a gate") -> None:
     if omissions:
-        what = "a gate must state what decides its result: " + "; ".join(omission.consequence for omission in omissions)
+        consequences = "; ".join(omission.consequence for omission in omissions)
+        what = f"{subject} must state what decides its result: {consequences}"
         lines = ", and ".join(f"`{omission.line}`" for omission in omissions)
         raise InvalidEntryError(section, index, omissions[0].key, what, f"write, for example, {lines}")
 
@@ -53,15 +69,19 @@ def _omitted_in_fault(campaign: Campaign, spec: FaultSpec, table: Row) -> Iterat
         written = (partition for spec in campaign.client_workloads for partition in spec.partitions)
         consequence = f"without `target`, {fault.kind} hits the controller, which may have no replica"
         yield _Omission("target", consequence, f'target = "leader-of:{next(written, "TOPIC-0")}"')
-    if fault.mode == _CONTROL and "mode" not in table:
-        mode = _noticed_mode(campaign.catalogue.kind(fault.kind))
-        yield _Omission("mode", _describe_default_mode(fault.kind), f'mode = "{mode}"')
+    yield from _omitted_mode(campaign, fault, table)
     if _silences(fault) and "duration_s" not in table and "until" not in table:
         consequence = f"without `duration_s` or `until`, {fault.kind} ends once it is observed, and so does its outage"
         yield _Omission("duration_s", consequence, f"duration_s = {_suggested_s(campaign)}")
 
 
-def _omitted_in_generator(campaign: Campaign, table: Row) -> Iterator[_Omission]:
+def _omitted_mode(campaign: Campaign, fault: Fault, table: Row) -> Iterator[_Omission]:
+    if fault.mode == _CONTROL and "mode" not in table:
+        mode = _noticed_mode(campaign.catalogue.kind(fault.kind))
+        yield _Omission("mode", _describe_default_mode(fault.kind), f'mode = "{mode}"')
+
+
+def _omitted_generated_modes(campaign: Campaign, table: Row) -> Iterator[_Omission]:
     catalogue = campaign.catalogue
     names = table["faults"]
     without_mode = [name for name in names if ":" not in name and catalogue.named(name).mode == _CONTROL]
@@ -69,7 +89,11 @@ def _omitted_in_generator(campaign: Campaign, table: Row) -> Iterator[_Omission]
         stated = [f"{name}:{_noticed_mode(catalogue.kind(name))}" if name in without_mode else name for name in names]
         listed = ", ".join(f'"{name}"' for name in stated)
         yield _Omission("faults", _describe_default_mode(without_mode[0]), f"faults = [{listed}]")
-    silencing = [name for name in names if _silences(catalogue.named(name)())]
+
+
+def _omitted_in_generator(campaign: Campaign, table: Row) -> Iterator[_Omission]:
+    yield from _omitted_generated_modes(campaign, table)
+    silencing = [name for name in table["faults"] if _silences(campaign.catalogue.named(name)())]
     if silencing and "lasting_s" not in table:
         least_s = _suggested_s(campaign)
         consequence = f"without `lasting_s`, {silencing[0]} ends within seconds, and so does its outage"

@@ -19,9 +19,11 @@ from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads._contents import NUMBER
 from kcontroller_chaos.workloads.command.expect import output_topics
-from kcontroller_chaos.workloads.command.workload import WITHOUT_COPIES, Command
+from kcontroller_chaos.workloads.command.placeholders import OF_HEALTH_CHECKS, named_ports
+from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing, health_checks_in
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.model.workload_target import is_workload_target, targets_of_copy
 from pytest_kcontroller.utils.suggestions import nearest
@@ -74,11 +76,27 @@ def _without_outputs(topics: Mapping[str, int], rows: Sequence[Row]) -> dict[str
     return {name: size for name, size in topics.items() if name not in outputs}
 
 
-def check_commands(rows: Sequence[Row], program: Program | None) -> None:
-    """Checks the `command` workloads, whose placeholders and directory depend on `[system]`. Raises InvalidEntryError."""
-    for index, row in enumerate(rows):
-        if isinstance(workload := row.get("clients"), Command) and (problem := workload.check_with(program)):
+def check_commands(rows: Sequence[Row], program: Program | None, security: str) -> None:
+    """Checks the `command` workloads, whose placeholders and directory depend on the nodes. Raises InvalidEntryError."""
+    commands = {index: row["clients"] for index, row in enumerate(rows) if isinstance(row.get("clients"), Command)}
+    listeners: list[str] = []
+    for number, (index, command) in enumerate(commands.items()):
+        if problem := command.check_with(program) or command.check_credentials(security):
             raise InvalidEntryError("workload", index, *problem)
+        if command.uses("port"):
+            listeners += [f"{Command.kind}-{number}/{copy}" for copy in range(command.copies)]
+    for index, command in commands.items():
+        if problem := _port_problem(command, listeners):
+            raise InvalidEntryError("workload", index, *problem)
+
+
+def _port_problem(command: Command, listeners: Sequence[str]) -> KeyProblem | None:
+    for key, used in command.placeholders_by_key():
+        for name, copy in named_ports(used).items():
+            if copy not in listeners:
+                hint = nearest(copy, listeners) if listeners else "pass {port} to the workload that listens"
+                return key, f"{{{name}}} names no `command` workload or copy that uses {{port}}", hint
+    return None
 
 
 def check_health_commands(rows: Sequence[Row], program: Program | None) -> None:
@@ -90,7 +108,7 @@ def check_health_commands(rows: Sequence[Row], program: Program | None) -> None:
 
 
 def health_check_problem(check: HealthyAfterHealing, program: Program | None) -> KeyProblem | None:
-    return as_command(check).check_with(program, WITHOUT_COPIES)
+    return as_command(check).check_with(program, OF_HEALTH_CHECKS)
 
 
 def as_command(check: HealthyAfterHealing) -> Command:
@@ -128,12 +146,12 @@ def _check_generated_faults(generator: GeneratorSpec, catalogue: Catalogue) -> N
             raise invalid(f"{fault.kind} cannot target a workload", "remove it, or add `random` to `targets`")
 
 
-def command_spec(number: int, keys: Mapping[str, Any], program: Program | None) -> WorkloadSpec:
+def command_spec(number: int, keys: Mapping[str, Any], settings: ClusterSettings) -> WorkloadSpec:
     """Returns a test's `command` workload, given the keys of a `[[workload]]` entry. Raises InvalidKeyError."""
     kind = WorkloadKind(workloads.__name__, Command)
     workload = kind.workload(keys)
     assert isinstance(workload, Command)
-    if problem := workload.check_with(program):
+    if problem := workload.check_with(settings.program) or workload.check_credentials(settings.security):
         raise InvalidKeyError(Command.kind, *problem)
     return _spec(f"{Command.kind}-{number}", workload, kind.plugin, {})
 

@@ -90,13 +90,15 @@ LIMITS = (
         program=True,
     ),
     WRITE_LOSS_LIMIT,
-    Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", (Need.RESPAWN,), program=True),
+    Limit(
+        "respawns", "the restarts by `respawn`, over all nodes and clients", "respawns", (Need.RESPAWN,), program=None
+    ),
     Limit(
         "unexplained_respawns",
         "the restarts by `respawn` that no fault explains",
         "respawns",
         (Need.RESPAWN,),
-        program=True,
+        program=None,
     ),
     Limit(
         "values_duplicated",

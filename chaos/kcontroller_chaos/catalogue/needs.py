@@ -24,7 +24,7 @@ class Need(Enum):
     FINAL_READ = "a final read", "set `final_command` in a `command` workload"
     CLAIMS = "leadership claims or a client's writes", f"add [system], or {_ADD_COMMAND}"
     LEADER_ZNODE = "a leader znode", "use the target `owner-of:PATH`, or add an invariant such as `one_owner`"
-    RESPAWN = "`respawn = true` in [system]", "set it"
+    RESPAWN = "`respawn = true` in [system] or a `command` workload", "set it"
 
     def __init__(self, description: str, hint: str) -> None:
         self.description = description

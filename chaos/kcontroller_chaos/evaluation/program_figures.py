@@ -12,9 +12,11 @@ from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
 from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.evaluation.figures import FIGURES, Figures
+from kcontroller_chaos.evaluation.respawns import client_respawns
+from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.znode_invariants import OWNERSHIP_KINDS
-from pytest_kcontroller.model.history import FaultAsked
+from pytest_kcontroller.model.history import FaultAsked, WorkloadStarted
 from pytest_kcontroller.utils.wording import pluralize
 
 _OWNER_OF = "owner-of:"
@@ -35,8 +37,13 @@ def failover_figures(entries: Sequence[Failover]) -> Figures:
     return {"failover_ms": max(times_us) / 1000 if finished else None}
 
 
-def respawn_figures(entries: Sequence[Respawn]) -> Figures:
-    return {"respawns": len(entries), "unexplained_respawns": sum(entry["fault"] is None for entry in entries)}
+def respawn_figures(history: History, of_nodes: Sequence[Respawn], *, nodes_respawn: bool) -> Figures:
+    """Returns no figure unless the nodes or a workload have `respawn`."""
+    commands = [event for event in history.of(WorkloadStarted) if event["name"] == COMMAND]
+    if not nodes_respawn and not any(event["arguments"].get("respawn") for event in commands):
+        return {}
+    causes = [entry["fault"] for entry in of_nodes] + [entry["fault"] for entry in client_respawns(history)]
+    return {"respawns": len(causes), "unexplained_respawns": causes.count(None)}
 
 
 def write_figures(history: History) -> Figures:

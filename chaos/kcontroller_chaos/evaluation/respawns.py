@@ -1,19 +1,29 @@
-"""Lists the exits after which `respawn = true` restarted a node, and the faults that can explain them."""
+"""Lists the exits after which `respawn = true` restarted a node or a client, and the faults that can explain them."""
 
 from __future__ import annotations
 
 import json
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from typing import Any, TypedDict
 
-from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods, applied_faults
 from kcontroller_chaos.analysis.health.programs import session_timeout_us
 from kcontroller_chaos.analysis.health.servers import exposure
+from kcontroller_chaos.analysis.tolerances import CLIENT_EXIT_US
 from kcontroller_chaos.effects import ZooKeeperDown
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import NodeRespawned, ProcessExited
+from pytest_kcontroller.model.history import NodeRespawned, ProcessExited, WorkloadRespawned
+
+
+class ClientRespawn(TypedDict):
+    """Like `Respawn`, for a copy of a `command` workload. `exited_us` is the time of its restart."""
+
+    client: str
+    status: int
+    exited_us: int
+    fault: str | None
 
 
 def respawns(history: History, system: Mapping[str, Any]) -> list[Respawn]:
@@ -51,22 +61,40 @@ def _affects(history: History, fault: FaultPeriod, node: int, *, peers: bool) ->
     return bool(fault.effects) and (peers or node in fault.nodes)
 
 
-def respawn_notes(entries: Sequence[Respawn]) -> Iterator[str]:
-    """Yields a line for each node that was respawned."""
-    for node in sorted({respawn["node"] for respawn in entries}):
-        own = [respawn for respawn in entries if respawn["node"] == node]
-        counts = Counter(respawn["status"] for respawn in own)
-        if len(counts) > 1:
-            statuses = ", ".join(f"{_times(count)} with status {status}" for status, count in counts.items())
-        else:
-            statuses = f"exit status {own[0]['status']}"
+def client_respawns(history: History) -> list[ClientRespawn]:
+    """Any recent fault explains an exit, because a client may depend on every node and on the other workloads."""
+    result: list[ClientRespawn] = []
+    for event in history.of(WorkloadRespawned):
+        at_us = event["t_us"]
+        recent = [
+            fault for fault in all_fault_periods(history) if fault.asked_us <= at_us <= fault.end_us + CLIENT_EXIT_US
+        ]
+        client = f"copy {event['copy']} of the workload {event['workload']}"
+        fault = (recent[-1].fault or recent[-1].name) if recent else None
+        result.append(ClientRespawn(client=client, status=event["status"], exited_us=at_us, fault=fault))
+    return result
 
-        line = f"node {node} exited by itself and was restarted {_times(len(own))} ({statuses}); "
-        if unexplained := [respawn for respawn in own if respawn["fault"] is None]:
-            which = "the exit" if len(unexplained) == 1 else f"{len(unexplained)} of the exits, the first"
-            yield f"{line}no fault explains {which} at {unexplained[0]['exited_us'] / 1e6:.3f} s"
-        else:
-            yield f"{line}explained by {', '.join(dict.fromkeys(str(respawn['fault']) for respawn in own))}"
+
+def respawn_notes(entries: Sequence[Respawn], of_clients: Sequence[ClientRespawn] = ()) -> Iterator[str]:
+    """Yields a line for each node and each client that was respawned."""
+    for node in sorted({respawn["node"] for respawn in entries}):
+        yield _note(f"node {node}", [respawn for respawn in entries if respawn["node"] == node])
+    for client in sorted({respawn["client"] for respawn in of_clients}):
+        yield _note(client, [respawn for respawn in of_clients if respawn["client"] == client])
+
+
+def _note(who: str, own: Sequence[Respawn | ClientRespawn]) -> str:
+    counts = Counter(respawn["status"] for respawn in own)
+    if len(counts) > 1:
+        statuses = ", ".join(f"{_times(count)} with status {status}" for status, count in counts.items())
+    else:
+        statuses = f"exit status {own[0]['status']}"
+
+    line = f"{who} exited by itself and was restarted {_times(len(own))} ({statuses}); "
+    if unexplained := [respawn for respawn in own if respawn["fault"] is None]:
+        which = "the exit" if len(unexplained) == 1 else f"{len(unexplained)} of the exits, the first"
+        return f"{line}no fault explains {which} at {unexplained[0]['exited_us'] / 1e6:.3f} s"
+    return f"{line}explained by {', '.join(dict.fromkeys(str(respawn['fault']) for respawn in own))}"
 
 
 def _times(count: int) -> str:

@@ -69,6 +69,7 @@ def measure_cluster(
     values = figures(history, recovery)
     values |= declared_figures(history, program=False)
     values |= _client_figures(history, records)
+    values |= respawn_figures(history, (), nodes_respawn=False)
     if outages is not None:
         values["longest_outage_s"] = outages.longest_s
 
@@ -97,8 +98,8 @@ def measure_program(
     values |= declared_figures(history, program=True)
     values |= _client_figures(history, records)
     values |= failover_figures(failovers)
-    if run["system"].get("respawn") and history.of(RunStarted):
-        values |= respawn_figures(respawned)
+    if history.of(RunStarted):
+        values |= respawn_figures(history, respawned, nodes_respawn=bool(run["system"].get("respawn")))
 
     return MeasuredRun(
         program=True,

@@ -700,6 +700,13 @@ class WorkloadExitedLine(Line):
     workload: ReadOnly[str]
     copy: ReadOnly[int]
 
+class WorkloadRespawnedLine(Line):
+    kind: ReadOnly[Literal["workload.respawned"]]
+    workload: ReadOnly[str]
+    copy: ReadOnly[int]
+    status: ReadOnly[int]
+    log: ReadOnly[str]
+
 class WorkloadRestartedLine(Line):
     kind: ReadOnly[Literal["workload.restarted"]]
     workload: ReadOnly[str]
@@ -1048,6 +1055,8 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.WorkloadCrashed], /) -> tuple[WorkloadCrashedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadExited], /) -> tuple[WorkloadExitedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.WorkloadRespawned], /) -> tuple[WorkloadRespawnedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadRestarted], /) -> tuple[WorkloadRestartedLine, ...]: ...
     @overload

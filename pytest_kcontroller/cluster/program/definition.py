@@ -41,6 +41,8 @@ PEERS_HINT = "use {peers} in its command or env, or publish {advertise}"
 """The hint for a fault that needs links between the program's nodes."""
 SIGNALS = ("SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2")
 KILL_MODES = ("all", "mixed")
+RESPAWN_S = 0.5
+"""The delay before a respawn, so that a program that always crashes does not use all the CPU."""
 READY_S = 30.0
 STOP_S = 10.0
 

@@ -26,7 +26,7 @@ _EXAMPLES = {
     "http": "http://127.0.0.1:{port}/health",
 }
 """An example of each check that requires an argument."""
-_URL = re.compile(r"//(127\.0\.0\.1|localhost|\[::1\]):(\{port(:\w+)?\}|(?P<number>[0-9]{1,5}))([/?].*)?")
+_URL = re.compile(r"//(127\.0\.0\.1|localhost|\[::1\]):(\{port(:[\w/-]+)?\}|(?P<number>[0-9]{1,5}))([/?].*)?")
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError, check_no_nul
-from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders, general
+from pytest_kcontroller.cluster.program.placeholders import PORT_NAME, WORKLOAD_PORT, Placeholders, general
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils.text_files import to_text
 
@@ -24,10 +24,8 @@ MAX_TEMPLATE_BYTES = 1 << 20
 SIMILAR = 0.75
 """The difflib ratio from which an unknown name counts as a misspelling."""
 
-_NAME = rf"[a-z_]{{2,30}}(?::{PORT_NAME})?|[a-z_]{{2,30}}(?<=peer):[0-9]+|python[0-9.]+"
+_NAME = rf"[a-z_]{{2,30}}(?::{PORT_NAME})?|[a-z_]{{2,30}}(?<=peer):[0-9]+|python[0-9.]+|{WORKLOAD_PORT}"
 _BRACES = re.compile(rf"(?<!\$)(?<!\$\{{)(?:\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}})")
-_PREFIXES = sorted({name.partition(":")[0] for name in PLACEHOLDERS})
-_PORT_PREFIXES = [name.partition(":")[0] for name in PLACEHOLDERS if name.endswith(":NAME")]
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +34,9 @@ class Template:
 
     path: str
     text: str = field(repr=False)
-    mode: int = 0o644
+    mode: int
+    known: tuple[str, ...] = field(repr=False)
+    """The placeholders that it may use."""
 
     @property
     def name(self) -> str:
@@ -46,13 +46,17 @@ class Template:
     @property
     def used(self) -> set[str]:
         """See `Placeholders.used`."""
-        written = {found[2] for found in _placeholders(self.text)}
+        written = {found[2] for found in self.placeholders()}
         return written | set(map(general, written))
+
+    def placeholders(self) -> Iterator[re.Match[str]]:
+        """Yields the placeholders and their likely misspellings."""
+        return (found for found in _BRACES.finditer(self.text) if found[2] and _is_reserved(found[2], self.known))
 
     def render(self, values: Mapping[str, object]) -> str:
         def replace(found: re.Match[str]) -> str:
             if found[1]:
-                return found[0][1:-1] if _is_reserved(found[1]) else found[0]
+                return found[0][1:-1] if _is_reserved(found[1], self.known) else found[0]
             return str(values.get(found[2], found[0]))
 
         return _BRACES.sub(replace, self.text)
@@ -65,11 +69,11 @@ def read_templates(paths: Sequence[str | Path], directory: Path, known: Placehol
     check_no_nul(KEY, map(str, paths))
     templates: dict[str, Template] = {}
     for path in map(str, paths):
-        template = _read(path, directory / path)
+        template = _read(path, directory / path, tuple(known.names))
         if (first := templates.setdefault(template.name, template)) is not template:
             message = f"{first.path!r} and {path!r} would both be written to {{dir}}/{template.name}"
             raise InvalidProgramError(KEY, message, "rename or remove one")
-        for found in _placeholders(template.text):
+        for found in template.placeholders():
             try:
                 known.check_name(KEY, found[2])
             except InvalidProgramError as error:
@@ -78,7 +82,7 @@ def read_templates(paths: Sequence[str | Path], directory: Path, known: Placehol
     return tuple(templates.values())
 
 
-def _read(path: str, file: Path) -> Template:
+def _read(path: str, file: Path, known: tuple[str, ...]) -> Template:
     try:
         if not stat.S_ISREG(mode := file.stat().st_mode):
             raise InvalidProgramError(KEY, f"{file} is not a regular file", "list each file")
@@ -96,18 +100,14 @@ def _read(path: str, file: Path) -> Template:
         raise InvalidProgramError(KEY, f"{error.where}: the file {error.what}", error.hint) from None
     if "\0" in text:
         raise InvalidProgramError(KEY, f"{path}: the file is not text: it contains NUL", "save it as UTF-8")
-    return Template(path, text, mode & 0o777)
-
-
-def _placeholders(text: str) -> Iterator[re.Match[str]]:
-    """Yields the placeholders and their likely misspellings."""
-    return (found for found in _BRACES.finditer(text) if found[2] and _is_reserved(found[2]))
+    return Template(path, text, mode & 0o777, known)
 
 
 @lru_cache(maxsize=1024)
-def _is_reserved(name: str) -> bool:
-    """Returns True if `name` is a placeholder or resembles one."""
+def _is_reserved(name: str, known: tuple[str, ...]) -> bool:
+    """Returns True if `name` is one of the `known` placeholders or resembles one."""
     prefix, colon, _ = name.partition(":")
-    known = _PORT_PREFIXES if colon else _PREFIXES
-    transposed = sorted(prefix) in map(sorted, known)
-    return transposed or bool(difflib.get_close_matches(prefix, known, n=1, cutoff=SIMILAR))
+    comparable = [other for other in known if other.endswith((":NAME", ":WORKLOAD"))] if colon else known
+    prefixes = [other.partition(":")[0] for other in comparable]
+    transposed = sorted(prefix) in map(sorted, prefixes)
+    return transposed or bool(difflib.get_close_matches(prefix, prefixes, n=1, cutoff=SIMILAR))

@@ -114,3 +114,63 @@ def test_the_password_in_an_entrys_command_is_not_stored(monkeypatch: pytest.Mon
         parse_campaign(copy.encode(), Path("copy.toml"), stored=True)
     monkeypatch.setenv("KC_SECRET_COMMAND", "made-up")
     assert parse_campaign(copy.encode(), Path("copy.toml"), stored=True).client_workloads[0].topics == ("orders",)
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [
+        ('env = {USER = "{sasl_user}"}', "{sasl_user} has no value on a PLAINTEXT listener"),
+        ('env = {CA = "{ca_file}"}\n[cluster]\nsecurity = "SASL_PLAINTEXT"', "{ca_file} has no value"),
+        ('env = {KEY = "{sasl_password}"}\n[cluster]\nsecurity = "SSL"', "{sasl_password} has no value"),
+        ('ready = "http://127.0.0.1:{port}/health"', "does not know where to listen"),
+        ('env = {URL = "{port:command-1}"}', "{port:command-1} names no `command` workload"),
+        ('env = {URL = "{port:command-0}"}', "names no `command` workload or copy that uses {port}"),
+        ('env = {A = "{port}", B = "{port:command-0/1}"}', "{port:command-0/1} names no"),
+        ('templates = ["missing.conf"]', "cannot read"),
+        ('templates = ["typo.conf"]', "typo.conf:2: unknown placeholder {bootstrp}"),
+        ('templates = ["app.conf"]\nprocesses = 2', "app.conf has {port}, which differs between the copies"),
+        ('templates = ["login.conf"]', "{sasl_password} has no value"),
+    ],
+)
+def test_a_placeholder_without_a_value_is_refused(
+    lines: str, message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("typo.conf").write_text("route = /orders/{id}\nservers = {bootstrp}\n")
+    Path("app.conf").write_text("{port}")
+    Path("login.conf").write_text("{sasl_password}")
+
+    with pytest.raises(UsageError, match=re.escape(message)):
+        load(COMMAND + lines)
+
+
+def test_a_command_uses_the_placeholders_of_its_templates(tmp_path: Path) -> None:
+    (tmp_path / "app.conf").write_text("{nodes} {{security}} ${seed} /orders/{id}")
+
+    (spec,) = load(f'{COMMAND}templates = ["app.conf"]\ndirectory = {json.dumps(str(tmp_path))}').client_workloads
+
+    assert [name for name in ("nodes", "security", "seed", "id") if spec.workload.uses(name)] == ["nodes"]
+
+
+def test_a_replay_needs_no_variable_for_the_generated_password() -> None:
+    text = COMMAND + """env = {PASSWORD = "{sasl_password}", JAAS = 'Login required password="{sasl_password}";'}"""
+
+    assert split_secrets(text) == (text, {})
+
+
+@pytest.mark.parametrize(
+    ("faults", "remedy"),
+    [
+        ('[[faults]]\nkind = "partition"\ntarget = "node:0"\nat_s = 1\n', 'mode = "all"'),
+        ('[generator]\nfaults = ["kill", "latency"]\nheal_before_end_s = 1\n', 'faults = ["kill", "latency:client"]'),
+    ],
+)
+def test_a_fault_that_a_command_would_not_notice_must_state_its_mode(faults: str, remedy: str) -> None:
+    with pytest.raises(UsageError, match="a campaign with a `command` must state") as raised:
+        load(COMMAND + faults)
+
+    assert remedy in raised.value.hint
+    assert load(COMMAND + faults, stored=True).fault_classes
+    assert load(PRODUCE + faults).fault_classes
+    stated = faults.replace('"latency"', '"latency:control"').replace('"partition"', '"partition"\nmode = "control"')
+    assert load(COMMAND + stated).fault_classes

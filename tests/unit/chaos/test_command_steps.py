@@ -72,10 +72,25 @@ def test_other_output_is_skipped_and_a_bom_and_crlf_are_not() -> None:
 
 
 @pytest.mark.parametrize(
+    "line",
+    [
+        {"level": "info", "type": "OrderCreated"},
+        {"type": "info", "message": "started"},
+        {"type": "ok", "f": None},
+        {"type": "request", "f": "main.go"},
+        {"type": ["ok"], "f": "write"},
+        {"f": "write"},
+        b"INFO got {'type': 'info', 'id': 1}",
+    ],
+)
+def test_a_log_line_is_no_step_without_a_known_type_and_an_f(line: dict[str, Any] | bytes) -> None:
+    assert record(line) == []
+
+
+@pytest.mark.parametrize(
     ("line", "message"),
     [
-        ({"type": "done", "f": "write"}, '`type` is "done"'),
-        ({"type": "ok"}, "`f` is missing"),
+        ({"type": "ok", "f": 1}, "`f` is 1"),
         ({"type": "ok", "f": "produce"}, "no built-in workload uses"),
         ({"type": "ok", "f": "read", "value": 1}, "`value` is 1, expected the list"),
         ({"type": "ok", "f": "read", "value": []}, '`f` is "read", but the open invoke'),

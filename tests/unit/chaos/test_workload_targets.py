@@ -74,5 +74,5 @@ def test_a_readiness_error_says_whether_the_client_was_restarted(tmp_path, resta
     log.touch()
     launch.stdout.touch()
     with pytest.raises(EnvironmentFailure, match="was not ready") as raised:
-        asyncio.run(ClientReadiness(launch, "log", ["up"], 0, asyncio.Event()).wait())
+        asyncio.run(ClientReadiness(launch, "log", ["up"], 0, asyncio.Event(), since=0).wait())
     assert ("must meet `ready` again" in str(raised.value)) == restarted

@@ -31,8 +31,6 @@ from pytest_kcontroller.runtime.ports import Clock
 MAX_LINE_BYTES = 1 << 24
 PAUSE_S = 2.0
 """The time for all processes of a client to stop after SIGSTOP, before KC_TIMEOUT_SCALE."""
-BLOCK_BYTES = 4096
-"""C, C++ and Perl write to a file in multiples of this size, unless the program flushes."""
 _ADOPTS_ORPHANS = sys.platform == "linux"
 """Whether the supervisor can keep track of all processes of a client."""
 
@@ -91,15 +89,11 @@ class Client:
         self._process = process
         self._parser = parser
         self._reader = LineReader(file, clock.now_us, started_us=parser.started_us, max_bytes=MAX_LINE_BYTES)
-        self._writes_blocks = True
-        """Whether the output has grown only by whole blocks."""
         self.steps = 0
         self.stopped = False
         """True if the client was still running when `stop` was called."""
         self.interrupted = False
         """True once a fault has called `kill` or `terminate`."""
-        self.is_excused = False
-        """True if it exited by itself after an injected error that allows that."""
         self.status: int | None = None
         """The exit status of the main process, once all processes have exited."""
 
@@ -154,10 +148,6 @@ class Client:
             status = await self._process.wait_child()
             await self._read(on_step)
             rest = self._reader.take_rest()
-            has_buffered_steps = self.steps and self._writes_blocks and rest.text
-            if self.interrupted and has_buffered_steps:  # the lost ones would look like skipped records
-                what = "does not flush its output, so a fault has destroyed its last steps"
-                raise self._launch.failure(what, "flush stdout after each line")
             # The last line may lack its newline. If the client did not finish, it may also be cut short.
             with suppress(*([InvalidStepError] if status or self.stopped or self.interrupted else [])):
                 self._parse(rest, on_step)
@@ -186,8 +176,7 @@ class Client:
 
     def _poll(self) -> None:
         """Dates the new output. A backlog must not delay this, or the time to read it would look like an outage."""
-        if self._reader.poll() % BLOCK_BYTES:
-            self._writes_blocks = False
+        self._reader.poll()
         self._check_size()
 
     def _parse(self, line: Line, on_step: Callable[[Step], None]) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from kcontroller_chaos.analysis.clients.applications.activity import Activity
 from kcontroller_chaos.workloads.command.client import Client
+from pytest_kcontroller.model.history import Record
 
 
 @dataclass(slots=True, eq=False)
@@ -23,14 +24,23 @@ class Copy:
     restart: asyncio.Event = field(default_factory=asyncio.Event)
     """Set by the healing of the fault that ended the process."""
     restarts: int = 0
-    """How many of its processes faults have ended."""
+    """How many of its processes have had a successor."""
     ready_again_s: float | None = None
     """The time for the next process to meet `ready`, if it is not the workload's `ready_s`."""
     restarts_after: Callable[[int, int], bool] = lambda started_us, status: False
     """Decides whether a process that has exited by itself gets a successor."""
     finished: bool = False
     """Whether the workload's task has ended, so that no process follows."""
+    respawns: bool = False
+    """Whether the workload has `respawn`."""
+    record: Record = lambda event: None
+    """Adds an event to the history."""
 
     @property
     def is_starting(self) -> bool:
-        return not self.ready.is_set() and not self.finished
+        return (not self.ready.is_set() or self._awaits_respawn) and not self.finished
+
+    @property
+    def _awaits_respawn(self) -> bool:
+        client = self.client
+        return self.respawns and client is not None and not (client.is_running or client.interrupted)

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.cluster.program.accounts import Account
+from pytest_kcontroller.cluster.program.templates import Template
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
@@ -24,13 +27,22 @@ def prepare_directory(directory: Path, program: Program, values: Mapping[str, ob
         if shared:
             directory.chmod(0o777)
         for template in program.templates:
-            file = directory / template.name
-            file.unlink(missing_ok=True)  # never writes through a link that the program has put there
-            with open(file, "xb", opener=lambda path, flags: os.open(path, flags, 0o600)) as stream:
-                stream.write(template.render(values).encode(errors="surrogateescape"))
-                if account is not None:
-                    os.fchown(stream.fileno(), account.uid, account.gid)
-                os.fchmod(stream.fileno(), (template.mode >> 6) * 0o111 if shared else template.mode)
+            mode = (template.mode >> 6) * 0o111 if shared else template.mode
+            write_template(directory, replace(template, mode=mode), values, account)
     except OSError as error:
         message = f"cannot prepare the node's directory: {error.strerror}"
         raise EnvironmentFailure(message, where=str(error.filename or directory)) from None
+
+
+def write_template(
+    directory: Path, template: Template, values: Mapping[str, object], account: Account | None = None
+) -> None:
+    """Replaces the file at once, because another copy of the program may be reading it. Raises OSError."""
+    draft = directory / f".{template.name}.new"
+    draft.unlink(missing_ok=True)  # never writes through a link that the program has put there
+    with open(draft, "xb", opener=lambda path, flags: os.open(path, flags, 0o600)) as stream:
+        stream.write(template.render(values).encode(errors="surrogateescape"))
+        if account is not None:
+            os.fchown(stream.fileno(), account.uid, account.gid)
+        os.fchmod(stream.fileno(), template.mode)
+    draft.replace(directory / template.name)

@@ -22,14 +22,13 @@ from pytest_kcontroller.cluster.nodes.program.placeholders import placeholder_va
 from pytest_kcontroller.cluster.nodes.program.processes import NodeMainProcesses
 from pytest_kcontroller.cluster.nodes.program.readiness import Readiness
 from pytest_kcontroller.cluster.nodes.program.relays import Relays
+from pytest_kcontroller.cluster.program.definition import RESPAWN_S
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, StartError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
 from pytest_kcontroller.runtime.real import SocketStream, SocketTransport
 
-RESPAWN_S = 0.5
-"""The delay before a respawn, so that a program that always crashes does not use all the CPU."""
 CONTAINER_OUTPUT_S = 0.1
 """The assumed maximum time for which the Docker engine and the supervisor delay a line of a container."""
 DRAIN_S = 30.0

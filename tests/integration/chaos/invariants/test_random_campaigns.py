@@ -27,6 +27,7 @@ NOT_DRAWN = {
     "sim runs no program of the user": {
         *(f"system.{name}" for name in keys.SYSTEM.names),
         *(f"thresholds.{limit.name}" for limit in LIMITS if limit.program),
+        *("thresholds.max_respawns", "thresholds.max_unexplained_respawns"),
         "target workload",
         *(f"command.{key.name}" for key in COMMAND),
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),
@@ -42,6 +43,7 @@ NOT_DRAWN = {
         "cluster.plugin_defaults",
         "thresholds.choices_differed",
     },
+    "the nodes do not read what a record contains": {"produce.value", "produce.key"},
     "it changes no run": {"thresholds.may_be_unused"},
     "it needs Kafka's brokers": {"cluster.controllers", "cluster.security", "target coordinator-of"},
     "random times reach the same moments": {

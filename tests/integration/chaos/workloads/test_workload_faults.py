@@ -31,16 +31,6 @@ stop_s = 2
 kind = "command"
 command = '''echo '{{"type": "ok", "f": "once"}}' '''
 """
-UNFLUSHED = r"""
-campaign = {name = "unflushed", duration_s = 1}
-cluster = {nodes = 1}
-faults = [{kind = "kill", target = "workload:command-0", at_s = 0}]
-
-[[workload]]
-kind = "command"
-command = '''perl -e 'print qq({"type": "ok", "f": "work"}\n) for 1..500; sleep 600' '''
-ready = "log:work"
-"""
 FAULTS = """faults = [
     {id = "kill", kind = "kill", target = "workload:command-0/1", at_s = 0},
     {id = "pause", kind = "pause", target = "workload:command-0", when = "healed:kill", until = "healed:overlap"},
@@ -74,13 +64,6 @@ def test_a_client_is_killed_paused_and_stopped(tmp_path):
     assert [event["workload"] for event in history.of("workload.exited")] == ["command-1"]
     timeline = json.loads((result.path / "timeline.json").read_text())
     assert timeline["faults"][0]["workload"] == "workload:command-0/1"
-
-
-def test_a_kill_that_destroys_buffered_steps_gives_no_verdict_on_the_client(tmp_path):
-    campaign = parse_campaign(UNFLUSHED.encode(), Path("c.toml"))
-    result = asyncio.run(run_once(campaign, 1, Options(out=tmp_path)))
-    assert result.verdict == "environment"
-    assert "does not flush its output" in result.error
 
 
 @pytest.mark.exhaustive
