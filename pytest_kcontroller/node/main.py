@@ -45,6 +45,7 @@ from pytest_kcontroller.model.kafka_config import (
 )
 from pytest_kcontroller.node.cluster_configs import ClusterConfigs
 from pytest_kcontroller.node.control import NodeReport
+from pytest_kcontroller.node.first_fetches import FirstFetches
 from pytest_kcontroller.node.relay import Relay, with_propagation
 from pytest_kcontroller.node.requests import with_faults
 from pytest_kcontroller.node.settings import NodeSettings
@@ -349,6 +350,8 @@ class Node:
 
         async def serve_one(service: Service, stream: Stream) -> None:
             await self._registered.wait()
+            if self._settings.history is not None and not self._settings.controller_only:  # a simulated node has none
+                service = replace(service, intercept=FirstFetches(self._runtime.record).intercept)
             try:
                 with contextlib.suppress(LogDirFailedError):  # until_all_failed raises it too
                     await serve(stream, service)

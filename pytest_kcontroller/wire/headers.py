@@ -11,6 +11,8 @@ import struct
 from pytest_kcontroller.wire.errors import MalformedMessageError
 from pytest_kcontroller.wire.primitives import NO_TAGS, skip_tagged_fields
 
+HARNESS_CLIENT = "kcontroller."
+"""Begins the ids of the harness's own clients, so that a real node can tell them from the user's."""
 _REQUEST = struct.Struct(">ihhih")
 _RESPONSE = struct.Struct(">ii")
 _LENGTH = struct.Struct(">h")

@@ -11,8 +11,10 @@ from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, Cluster
 from pytest_kcontroller.cluster.records.errors import ClientError
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
+from pytest_kcontroller.runtime.real import SocketTransport
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.wire.headers import HARNESS_CLIENT
 from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersionsRequest
 
@@ -36,7 +38,9 @@ class Connection:
 
     def __init__(self, cluster: Cluster, node: int, client_id: str) -> None:
         self.node = node
-        self._client = RequestClient(*cluster.route(CLIENT, str(node), CLIENT_PLANE), client_id=client_id)
+        transport, address = cluster.route(CLIENT, str(node), CLIENT_PLANE)
+        prefix = HARNESS_CLIENT if isinstance(transport, SocketTransport) else ""  # sizes shape a simulated history
+        self._client = RequestClient(transport, address, client_id=prefix + client_id)
         self.versions: dict[int, int] = {}
         """The newest common version of each API key. Empty while the connection is closed."""
 

@@ -28,6 +28,7 @@ class Connection:
         self._from_broker, self._to_broker = broker
         self._unanswered: Exchange | None = None
         self._answered = asyncio.Event()
+        self._fetched: set[str] = set()
 
     async def run(self) -> None:
         """Returns once the broker or a fault has closed the connection, or it has failed."""
@@ -39,6 +40,7 @@ class Connection:
     async def _pass_requests(self) -> None:
         while (frame := await _read_frame(self._from_client, self._to_broker)) is not None:
             exchange = Exchange(self._relay, self._node, frame)
+            self._relay.traffic.add_first_fetches(exchange.call, self._fetched)
             was_held = await exchange.hold()
             if was_held and exchange.call.transactional_id and self._has_client_left:
                 break  # before Kafka 4, the request could become part of the producer's next transaction

@@ -81,6 +81,8 @@ class Server:
                 self.relay.causes.brokers[node] = Address.parse(plaintext)
                 listener = await self.listen(node, Address.parse(broker), Tls(**tls) if tls else None)
                 return listener.sockets[0].getsockname()[1]
+            case {"command": "configure", "group_session_ms": session_ms}:
+                self.relay.traffic.group_session_ms = session_ms
             case {"command": "arm", "rule": fields}:
                 self.relay.rules.arm(RequestRule(**fields | {"treatment": Treatment(fields["treatment"])}))
             case {"command": "disarm", "fault": fault}:

@@ -107,7 +107,10 @@ class TrafficJoined(TrafficEvent):
     client_id: ClientId
     generation: Annotated[int, About("the group's generation, or the member's epoch")]
     session_timeout_ms: Annotated[
-        int | None, About("the member's timeout; null if the broker decides it", "milliseconds")
+        int | None,
+        About(
+            "the timeout that the member asked for, or else the brokers'; may be null before format 23", "milliseconds"
+        ),
     ]
 
 

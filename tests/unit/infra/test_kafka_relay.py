@@ -184,3 +184,49 @@ def test_an_error_closes_the_connection_of_a_producer_that_awaits_no_response():
     assert asyncio.run(main()) == b""
     assert not any(received)
     assert (events[0].error, events[0].partitions) == ("INVALID_RECORD", ["orders-0"])
+
+
+def fetch(number, offsets):
+    entries = [
+        messages.FetchPartition(partition=partition, fetch_offset=offset, partition_max_bytes=1)
+        for partition, offset in offsets.items()
+    ]
+    topics = [messages.FetchTopic(topic="orders", partitions=entries)]
+    request = messages.FetchRequest(max_wait_ms=0, min_bytes=0, topics=topics)
+    return framed_request(1, 12, number, b"billing", encode(request, 12))
+
+
+def exchange_all(requests, response):
+    """Returns the relay's events, once each request has got the response."""
+    events = []
+
+    async def broker(reader, writer):
+        for _ in requests:
+            await read_frame(reader)
+            writer.write(response)
+
+    async def main():
+        async with relayed(broker, events) as (reader, writer):
+            for request in requests:
+                writer.write(request)
+                await read_frame(reader)
+
+    asyncio.run(main())
+    return events
+
+
+def test_only_the_first_fetch_of_each_partition_begins_a_read():
+    requests = [fetch(0, {0: 5}), fetch(1, {0: 8}), fetch(2, {0: 9, 1: 2})]
+    events = exchange_all(requests, framed_response(0, b""))
+    began = [(event.client_id, event.offsets) for event in events if event.kind == "traffic.fetch-began"]
+    assert began == [("billing", {"orders-0": 5}), ("billing", {"orders-1": 2})]
+
+
+def test_a_member_with_the_consumer_protocol_has_the_brokers_session_timeout():
+    request = messages.ConsumerGroupHeartbeatRequest(group_id="billing", member_id="a", member_epoch=0)
+    response = messages.ConsumerGroupHeartbeatResponse(
+        throttle_time_ms=0, error_code=0, member_epoch=1, heartbeat_interval_ms=5000
+    )
+    frame = framed_request(68, 1, 0, b"billing", encode(request, 1))
+    events = exchange_all([frame], framed_response(0, encode(response, 1)))
+    assert [event.session_timeout_ms for event in events if event.kind == "traffic.joined"] == [45_000]

@@ -19,9 +19,11 @@ from pytest_kcontroller.infra.kafka.security import Security
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.request_faults import RequestRule
+from pytest_kcontroller.utils.text import int_or_none
 
 MODULE = "pytest_kcontroller.infra.kafka_relay.server"
 STOP_S = 2.0
+GROUP_SESSION = "group.consumer.session.timeout.ms"
 
 
 class ClientRelay(capabilities.ClientRelay):
@@ -41,6 +43,8 @@ class ClientRelay(capabilities.ClientRelay):
         arguments = [MODULE, str(self._socket), str(directory / "history"), context.run_start.encode()]
         self._process = await start_module(spawn_locally, "the client relay", arguments, log, self._socket.exists)
         context.monitor.watch("the client relay has exited", log.name, describe_exit(self._process))
+        if session_ms := int_or_none(str(context.cluster.settings.config.get(GROUP_SESSION))):
+            await self._command("configure", group_session_ms=session_ms)
         await context.host.links.separate_clients()
         for node in context.cluster.settings.ids:
             await self.add(node, security)
