@@ -83,16 +83,8 @@ WRITE_BACK_US = 30_000_000
 
 # Consumers that are killed or exit
 
-GROUP_SESSION_S = 45
-"""The default of a consumer's `session.timeout.ms` (KIP-735). A run does not show the actual value."""
-GROUP_REBALANCE_US = 5_000_000
-"""How far a rejoin may be from the session's end. Members send a heartbeat every 3 s."""
-MAX_REJOIN_S = 300
-"""The default of `max.poll.interval.ms`, after which Kafka completes a rebalance without a missing member."""
-MAX_IDLE_S = 15
-"""Caps the time for which a consumer counts as advancing, so that a longer `catch_up_s` settles the verdict."""
-MAX_BATCH_EXCUSE_US = 50_000_000
-"""For this time after its kill, a consumer may pause between outputs. Kafka Streams commits every 30 s by default."""
+GROUP_SESSION_US = 45_000_000
+"""The default of a consumer's `session.timeout.ms` (KIP-735), for a run that cannot see the actual value."""
 IN_FLIGHT_US = 100_000
 """A step that is read this soon after an injection may describe work from before it."""
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -64,7 +63,7 @@ def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, store
             raise InvalidEntryError("workload", index, "kind", what, "use fewer partitions or fewer clients")
         _check_topics_stay(spec, rows["workload"])
         _check_key_survives(index, spec, rows["topics"])
-        specs.append(replace(spec, stated_keys=row["stated_keys"]))
+        specs.append(spec)
     return tuple(specs)
 
 

@@ -128,6 +128,14 @@ LIMITS = (
         (Need.COMMAND,),
         program=None,
     ),
+    Limit(
+        "consumer_recovery_s",
+        "the time from each healing until your consumers have worked again in every partition",
+        "s",
+        (Need.FAULT, Need.INPUT),
+    ),
+    Limit("consumer_lag", "the due messages that one of your consumers has yet to handle", "messages", (Need.INPUT,)),
+    Limit("rebalances", "the rebalances of your consumers' groups", "rebalances", (Need.INPUT,)),
 )
 OUTAGE_LIMITS = ("max_longest_outage_s", "max_client_unavailable_s")
 """A campaign with one of these limits and without `[system]` is a gate."""

@@ -18,6 +18,7 @@ class Need(Enum):
     RECORDS = "a client that writes records", "add a `produce` workload"
     READER = "a client that reads records", "add a `consume` workload"
     CONSUMES = "a `command` workload with `consumes`", "add one"
+    INPUT = "a `command` workload with `consumes`, or with `source` in `expect`", "add one"
     EXPECT = "a `command` workload with `expect`", "add one"
     WRITER = "a `produce` or `command` workload", "add one"
     COMMAND = "a client that prints its operations", _ADD_COMMAND

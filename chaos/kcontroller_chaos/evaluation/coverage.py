@@ -45,6 +45,9 @@ class Plan:
     choices_differed: int = 0
     fault_during_plan: bool = False
     """Whether a fault must be active during each `execute_plan`."""
+    on_brokers: bool = False
+    """Whether the nodes are brokers, so that the commands are under test."""
+    may_be_unused: Collection[str] = ()
     durations_us: Mapping[str, int] = field(default_factory=dict)
     """The `duration_s` of each fault that has one."""
 
@@ -62,6 +65,8 @@ class Plan:
             invariants_exercised=int(thresholds.get("invariants_exercised", 1)),
             choices_differed=int(thresholds.get("choices_differed", 0)),
             fault_during_plan=bool((run.get("defaults") or {}).get("fault_during_plan")),
+            on_brokers=not run.get("system"),
+            may_be_unused=(run.get("campaign") or {}).get("may_be_unused", ()),
             durations_us={
                 action["id"]: action["duration_us"] for action in listed if type(action.get("duration_us")) is int
             },

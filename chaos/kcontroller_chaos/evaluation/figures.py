@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.applications.consumer_figures import CONSUMER_FIGURES
 from kcontroller_chaos.evaluation.documents import Recovery
 from kcontroller_chaos.evaluation.final_balance import FinalImbalance, excess
 from kcontroller_chaos.evaluation.placement import Placement, replay
@@ -84,6 +85,9 @@ FIGURES = (
     Figure("values_never_written", "values never written", "values"),
     Figure("failed_writes_stored", "failed writes stored", "writes"),
     Figure("longest_outage_s", "longest outage", "s"),
+    Figure("consumer_recovery_s", "time for consumers to recover", "s"),
+    Figure("consumer_lag", "greatest lag", "messages"),
+    Figure("rebalances", "rebalances", "rebalances"),
 )  # fmt: skip
 """The built-in figures, in display order. A new one needs only an entry with a `measure`."""
 UNCOMPARED = ("records_acknowledged", "offsets_rewritten", "longest_outage_s")
@@ -101,6 +105,7 @@ _RECORD_FIGURES = {
     "records_skipped": "skipped",
     "records_reprocessed": "reprocessed",
     "client_unavailable_s": "client_unavailable_s",
+    **{name: name for name in CONSUMER_FIGURES},
 }
 """Figure -> its key in `records` of verdicts.json."""
 

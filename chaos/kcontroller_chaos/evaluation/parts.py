@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from kcontroller_chaos.analysis.clients.applications.exited_consumers import exited_consumer
-from kcontroller_chaos.analysis.clients.applications.rejoining import aborted_while_rejoining
+from kcontroller_chaos.analysis.clients.applications.unchecked import unchecked_application
 from kcontroller_chaos.analysis.clients.programs.write_availability import stuck_clients
-from kcontroller_chaos.analysis.faults import all_attempts, workload_faults
+from kcontroller_chaos.analysis.faults import all_attempts
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import (
     OK,
@@ -37,10 +37,7 @@ def injected_part(
         part["of"] = len(set(planned))
 
     failures = history.of(RunFailed)
-    too_early = aborted_while_rejoining(history)
-    if too_early and all(fault.applied_us is not None or fault.status == SKIPPED for fault in faults):
-        part.update({"verdict": Outcome.UNKNOWN, "detail": too_early})
-    elif failures and not _explained_read_failure(history, entries):
+    if failures and not _explained_read_failure(history, entries):
         part.update({"verdict": Outcome.ENVIRONMENT, "detail": f"the cluster failed: {_error_line(failures[-1])}"})
     elif part["verdict"] == Outcome.ENVIRONMENT:
         violated = _violated(entries)
@@ -63,6 +60,8 @@ def operations_part(
         detail = f"no final read: {read_failure}"
     if not detail:
         detail = stuck_clients(history) or exited_consumer(history)
+    if not detail and plan is not None and plan.on_brokers:
+        detail = unchecked_application(history, plan.may_be_unused)
     if not detail and plan is not None:
         detail = overlap_shortfall(history, plan) or choice_shortfall(history, plan)
 
@@ -106,14 +105,9 @@ def invariants_part(
     return Part(verdict=verdict, count=exercised, of=len(entries), detail=detail)
 
 
-def healed_part(history: History, faults: Sequence[FaultRecord]) -> Part:
+def healed_part(faults: Sequence[FaultRecord]) -> Part:
     """Whether each applied fault was healed."""
-    part = _fault_part(faults, _applied(faults), lambda fault: fault.healed_us, ("not-healed",))
-    unhealed = {fault.id for fault in _applied(faults) if fault.healed_us is None and fault.status != SKIPPED}
-    on_workloads = {period.fault for period in workload_faults(history)}
-    if unhealed and unhealed <= on_workloads and aborted_while_rejoining(history):
-        part["verdict"] = Outcome.UNKNOWN
-    return part
+    return _fault_part(faults, _applied(faults), lambda fault: fault.healed_us, ("not-healed",))
 
 
 def without_status(part: str, detail: str) -> str:

@@ -4,8 +4,8 @@ As in Jepsen, an operation is an `invoke` step and then at most one completion w
 
 Besides the common fields, a step has those of its `f`:
 
-- `produce`: `topic`, `partition`, `value` (unique), `acks` (0, 1 or -1 for all), `idempotent`. Added by `ok`: `offset`,
-  `node`, `leader_epoch` (from the client's metadata).
+- `produce`: `topic`, `partition`, `value` (unique), `acks` (0, 1 or -1 for all), `idempotent`, and the number `n` if
+  the record has one. Added by `ok`: `offset`, `node`, `leader_epoch` (from the client's metadata).
 - `consume`: `topic`, `partition`, `offset`. Added by `ok`: `node`, `high_watermark`, `records`, and `reset_to` after a
   truncation.
 - `final-read`: as `consume`: one chunk of the leader's log after healing. Added by `ok`: as `consume`; the last chunk
@@ -15,14 +15,13 @@ Besides the common fields, a step has those of its `f`:
 - `client-produce`: a `command`'s `produce`: `topic`, `value` (null for a tombstone), and `acks` if printed. Added by
   `ok`: `partition` and `offset` if printed.
 - `client-consume`: a `command`'s `consume`: `topic`, `value`.
-- `consumer-catch-up`: the wait for a `command` with `consumes`; it fails with `EXITED` or `TIMED_OUT`.
+- `consumer-catch-up`: before schema 23, the wait for a `command` with `consumes`.
 - `client-expect`: a `command`'s `expect`: `topic`, `value`.
-- `topic-read`: the final read of a `topic` that `expect` names. Added by `ok`: `due_ends` (`[partition, offset]` when the
-  wait for the messages began), and `logs`, each with `partition`, `start`, `end`, `doubt` (why it is incomplete), and the
-  committed `records` and the `aborted` ones as `[offset, leader_epoch, timestamp_ms, key, value, headers]`. `markers` has
-  the offsets of transaction markers. The optional `empty_when_healed` is true for an output topic that had no record when
-  the last fault had healed. The optional `seen_ends` has `[partition, offset, t_us]`: the last time at which the wait saw
-  a partition end at that offset.
+- `topic-read`: the final read of a `topic` that `consumes` or `expect` names, or of the lines of an entry's `command`.
+  Added by `ok`: `logs`, each with `partition`, `start`, `end`, `doubt` (why it is incomplete), and the committed `records`
+  and the `aborted` ones as `[offset, leader_epoch, timestamp_ms, key, value, headers]`. `markers` has the offsets of
+  transaction markers. Since schema 23, a log has `seen_us`, the time at which the run first saw each of its `records`,
+  and the step has `blind_us`, the times at which the run could not read the topic to its end.
 - `admin-request`: `what`, `topic`, `node`, `timeout_ms`, `expected_error`, `expected_value`. Added by `ok`:
   `responded`, and `value` or `error`.
 - `probe`: a request of the `probe` workload: `api`, `node`. It is `ok` if there was a response, whatever its errors.
@@ -94,13 +93,11 @@ CLIENT_PRODUCE = "client-produce"
 CLIENT_CONSUME = "client-consume"
 """The `f` under which its `consume` steps are stored."""
 CATCH_UP = "consumer-catch-up"
-"""The `f` of the wait for a user's consumer."""
-EXITED = "EXITED"
-"""The `error` of that wait if the consumer has exited."""
+"""The `f` of the wait for a user's consumer, in runs before schema 23."""
 EXPECT = "client-expect"
 """The `f` under which a user's client declares a message that must arrive."""
 TOPIC_READ = "topic-read"
-"""The `f` of the final read of a topic with expected messages, or of their source."""
+"""The `f` of the final read of an application's input or output."""
 STOPPED = "WORKLOAD_STOPPED"
 """The `error` of an operation that was still open when its workload stopped."""
 WRITE = "write"
@@ -141,7 +138,7 @@ _FIELDS = {
 }
 _RECORDS = LIST.narrow("a list of [offset, leader_epoch, value]", lambda records: all(map(_is_record, records)))
 _OK_FIELDS = {
-    TOPIC_READ: record({"logs": LIST, "due_ends": LIST}),
+    TOPIC_READ: record({"logs": LIST}),
     PRODUCE: record({"offset": INTEGER}),
     CONSUME: record({"records": _RECORDS, "high_watermark": INTEGER}),
     FINAL_READ: record({"records": _RECORDS}),

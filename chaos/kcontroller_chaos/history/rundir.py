@@ -12,6 +12,7 @@ These keys of run.json (docs/4-internals/formats.md) need an explanation:
 - `campaign.named`: the number of `seeds` in the file, and `entries` for the plugins, invariants and limits that the user
   named, each with `kind`, `names` and `may_be_unused`; absent if there are none. Since 21, the kind `module` is for a
   module of `--plugin`, and `threshold` for `choices_differed`.
+- `campaign.may_be_unused`: that key of `[thresholds]`; absent if empty.
 - `campaign.choices`: the seed's option of each `[vary]` group; absent without `[vary]`.
 - `thresholds`: every key of `[thresholds]`; an unset limit is null.
 - `invariants`: the campaign's `[[invariants]]` with all parameters.

@@ -1,4 +1,4 @@
-"""A Kafka `command` that has met `ready` or printed an `ok` step does not exit with an error once a fault has begun.
+"""A Kafka `command` does not exit with an error once it has made progress, or has met `ready` and a fault.
 
 Any other error of a `command` ends the run with the verdict environment. Only runs with a `command` list this invariant.
 """
@@ -6,6 +6,7 @@ Any other error of a `command` ends the run with the verdict environment. Only r
 from __future__ import annotations
 
 from kcontroller_chaos.analysis.clients.applications.activity import FIRST_SCHEMA, activities
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import consumer_verdicts
 from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.faults import all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
@@ -42,7 +43,7 @@ class ApplicationsStayUp(Invariant):
             witness = {"t_us": first["t_us"], "workload": first["workload"], "copy": first["copy"]}
             seen = _describe(history, first) + more
             return Verdict.violated(
-                exposed, seen=seen, where=first["log"], witness=witness | {"status": first["status"]}
+                max(exposed, 1), seen=seen, where=first["log"], witness=witness | {"status": first["status"]}
             )
         if doubts:
             return Verdict.unknown(doubts[0])
@@ -56,7 +57,7 @@ def _doubt(history: History, crash: WorkloadCrashedLine, first_fault_us: int) ->
     why = missing_feature(history)
     if why and not _has_worked(history, crash["workload"]):
         return f"the workload {crash['workload']} did no work, and {why}; {_describe(history, crash)}"
-    if crash["t_us"] < first_fault_us:  # the fault that had begun was skipped, or not applied
+    if crash["t_us"] < first_fault_us and not _has_worked(history, crash["workload"]):  # the fault was skipped
         return _describe(history, crash)
     return ""
 
@@ -64,6 +65,9 @@ def _doubt(history: History, crash: WorkloadCrashedLine, first_fault_us: int) ->
 def _has_worked(history: History, workload: str) -> bool:
     """A client with `expect` need not print steps."""
     if any(activity.has_worked for (name, _), activity in activities(history).items() if name == workload):
+        return True
+    consumer = consumer_verdicts(history).consumers.all.get(workload)
+    if consumer is not None and consumer.first_us is not None:
         return True
     outputs = applications(history)[workload].outputs
     reads = (step for step in history.operations() if step["f"] == TOPIC_READ and step["type"] == OK)
@@ -75,5 +79,7 @@ def _describe(history: History, crash: WorkloadCrashedLine) -> str:
     status = crash["status"]
     ending = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
     output = f"its last output: {' | '.join(crash['output'])}" if crash["output"] else "it printed nothing"
-    who = f"copy {crash['copy']} of the workload {crash['workload']}"
-    return f"{who} {ending} at {seconds(t_us)}, {describe_faults(history, t_us, t_us)}; {output}"
+    name = crash["workload"]
+    who = f"copy {crash['copy']} of the workload {applications(history)[name].describe(name)}"
+    when = f"at {seconds(t_us)}, {describe_faults(history, t_us, t_us)}"
+    return f"{who} {ending} {when}; {output}"

@@ -1,14 +1,13 @@
-"""A `command` with `consumes` processes every acknowledged record in the final logs of those topics.
+"""A `command` with `consumes` processes every committed record of those topics, from where it began to fetch.
 
-It is violated if the consumer passed a record, and did not return to it within 2 s or half of `catch_up_s`, whichever is
-longer, or before it exited. If the consumer has not reached a record, the verdict is unknown: it may only be slow. A record
-that is acknowledged after the other workloads have stopped need not be processed. Only runs with such a consumer list
-this invariant. While a killed consumer catches up, only what it has passed since its restart counts.
+It is violated if a partition lacks a record and has no progress for the consumer's patience: the time to its first
+progress, its group's session timeout and `catch_up_s`. A consumer that is still working at the end is unknown. Without
+`consume` steps, commits show a stall but no loss. Only runs with such a consumer list this invariant.
 """
 
 from __future__ import annotations
 
-from kcontroller_chaos.analysis.clients.analysis import analyse
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import combine, consumer_verdicts
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -17,10 +16,11 @@ from kcontroller_chaos.invariants import Invariant
 class ConsumersProcessRecords(Invariant):
     name = "consumers-process-records"
     kind = SAFETY
-    expected = "your consumer processes every acknowledged record that is in the final log"
+    expected = "your consumer processes every record that is in the final log"
     source = "at-least-once delivery (Kafka's design, Message Delivery Semantics)"
     needs_records = True
     needs_consumers = True
 
     def check(self, history: History) -> Verdict:
-        return analyse(history).consumers.verdict("no `command` workload has `consumes`")
+        verdicts = [judgement.verdict for judgement in consumer_verdicts(history).of_steps]
+        return combine(verdicts, "no consumer printed a `consume` step")

@@ -1,7 +1,8 @@
-"""Each topic in the `expect` of a `command` has the expected messages and no others, and its consumers process them.
+"""Each topic or sink in the `expect` of a `command` has the expected messages and no others.
 
-An entry can also forbid duplicates, another order and stale final values. The rules are those of `kcluster.check`. Only
-runs with `expect` list this invariant.
+With a `source`, a missing message is judged by the consumer's progress, as in `consumers-process-records`. An entry can
+also forbid duplicates, another order and stale final values, by the rules of `kcluster.check`. Only runs with `expect`
+list this invariant.
 """
 
 from __future__ import annotations
@@ -29,12 +30,13 @@ class ExpectedMessagesArrive(Invariant):
         result = arrivals(history)
         violations = [finding for finding in result.findings if not finding.is_doubt]
         if not violations:
-            return Verdict.unknown(result.findings[0].text) if result.findings else Verdict.of(result.checks)
+            verdict = Verdict.unknown(result.findings[0].text) if result.findings else Verdict.of(result.checks)
+            return verdict.except_for(result.unchecked)
         counts = Counter(finding.check for finding in violations)
         examples = []
         for check, count in counts.items():
             text = next(finding.text for finding in violations if finding.check == check)
             more = f" (and {count - 1:,} more)" if count > 1 else ""
             examples.append(f"{check}: {text}{more}")
-        witness = {"violated": dict(counts)}
+        witness = {**result.witness, "violated": dict(counts)}
         return Verdict.violated(result.checks, seen="; ".join(examples), where="the final logs", witness=witness)

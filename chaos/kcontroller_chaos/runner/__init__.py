@@ -9,6 +9,7 @@ The run:
     health_checks      running the commands of `healthy_after_healing`
     rest               waiting for periodic work at the end, and recording whether the cluster recovered
     final_wait         waiting for the invariants that more time can decide
+    overtime           the run's time limit
     provenance         the commit and CI job that run.json records
     unused             notes on campaign keys that have no effect
 
@@ -30,6 +31,11 @@ How a fault runs:
 Client workloads:
     workload_runner    starting and stopping workloads, and their final reads
     workload_faults    killing, stopping and pausing the copies of a `command` workload
-    consumer_limits    extending the default time limits after a fault has ended a consumer
-    expected_messages  waiting for the messages that a `command` workload expects
+
+A user's Kafka applications:
+    applications       their crashes, and the order of the waits for them
+    watch              following their topics, sinks and requests
+    consumers          waiting for their progress
+    producers          waiting for their acknowledgements
+    restarts           when a fault may restart one
 """

@@ -1,12 +1,11 @@
-"""Treats a campaign's Kafka clients as the system under test: records their crashes, and waits for their producers."""
+"""Treats a campaign's Kafka clients as the system under test: records their crashes, and waits for their work."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
-from typing import NamedTuple
+from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 from kcontroller_chaos.analysis.clients.records.commands import missing_feature
-from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import build_history
@@ -14,8 +13,9 @@ from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
 from kcontroller_chaos.runner.producers import Producers
 from kcontroller_chaos.workloads.command.client import ClientExitError
 from kcontroller_chaos.workloads.command.copies import Copy
+from kcontroller_chaos.workloads.command.placeholders import named_ports
 from kcontroller_chaos.workloads.command.workload import Command
-from kcontroller_chaos.workloads.topic_logs import LEADER_S, is_unwritten
+from kcontroller_chaos.workloads.process import OperationRecorder
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import WorkloadError
 from pytest_kcontroller.infra.timing import scaled
@@ -28,17 +28,20 @@ from pytest_kcontroller.model.history import (
     WorkloadRestarted,
 )
 from pytest_kcontroller.model.request_faults import FATAL
+from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.runner.consumers import ConsumerWaits
+    from kcontroller_chaos.runner.watch import Watch
 
 EXIT_S = 60.0
 """How long after a fatal error a program may exit, before KC_TIMEOUT_SCALE. Frameworks take half of it to shut down."""
 
 
-def producer_wait_s(specs: Iterable[WorkloadSpec]) -> float:
-    """Returns the longest time that `wait_for_producers` takes, before KC_TIMEOUT_SCALE."""
-    commands = [spec.workload for spec in specs if isinstance(spec.workload, Command)]
-    limits_s = [command.catch_up_s for command in commands if not command.catches_up]
-    return AFTER_HEALING_US / 1e6 + max(limits_s) if limits_s else 0
+_ADDRESSES = ("bootstrap", "nodes", "security", "zk")
+_LAST_READ_US = 1_000_000
+"""The time in which the run sees the last output of a process that has crashed."""
 
 
 class _Application(NamedTuple):
@@ -61,6 +64,8 @@ class Applications:
         self._applications: dict[str, _Application] = {}
         self._used_excuses: set[int] = set()
         """The `seq` of each hit request after which a process has exited."""
+        self._watch: Watch | None = None
+        self._consumers: ConsumerWaits | None = None
         self.has_fault_begun = False
         self.producers = Producers(cluster, feed, clock, record, invariants)
 
@@ -68,6 +73,32 @@ class Applications:
         """Adds the workload's next copy."""
         self._applications.setdefault(workload, _Application(command, [])).copies.append(copy)
         self.producers.add(workload, command, copy)
+
+    def follow(
+        self, specs: Sequence[WorkloadSpec], recorder: OperationRecorder, tasks: Nursery, deadline_us: int
+    ) -> None:
+        """Call it once the workloads have been started. No wait for a consumer lasts beyond `deadline_us`."""
+        if not any(command.consumes or command.expect for command, _ in self._applications.values()):
+            return
+        # Most campaigns do not need the checkers that these import.
+        from kcontroller_chaos.runner.consumers import ConsumerWaits
+        from kcontroller_chaos.runner.watch import Watch
+
+        self._watch = Watch(self._cluster, self._feed, self._clock, recorder, specs)
+        self._watch.start(tasks)
+        self._consumers = ConsumerWaits(self._watch, self._feed, self._clock, recorder, specs, deadline_us)
+
+    def rejoin_s(self, workload: str) -> float:
+        """Returns how long a consumer may wait for its group if a fault ends its process now."""
+        consumer = None if self._watch is None else self._watch.consumers.all.get(workload)
+        return 0 if consumer is None else consumer.rejoin_us / 1e6
+
+    def is_helper(self, workload: str) -> bool:
+        """Whether the command only serves others, as a database does: it has no address, and reports no record."""
+        command, copies = self._applications[workload]
+        is_client = any(map(command.uses, _ADDRESSES)) or named_ports(command.placeholders)
+        is_driver = any(copy.activity.is_producer for copy in copies)
+        return not (is_client or is_driver or command.consumes or command.expect)
 
     def excuse_exit(self, workload: str, copy: int, started_us: int, status: int) -> bool:
         """Records a restart if the process may have met an error after which a program may exit.
@@ -90,10 +121,9 @@ class Applications:
         return False
 
     async def handle_failure(self, error: WorkloadError, copy: int) -> None:
-        """Records a crash that a fault can have caused. Raises WorkloadError for any other failure."""
-        application = self._applications[error.workload]
+        """Records the crash of an application that is under test. Raises WorkloadError for any other failure."""
         cause = error.__cause__
-        if isinstance(cause, ClientExitError) and self._is_under_test(application):
+        if isinstance(cause, ClientExitError) and await self._is_under_test(error.workload):
             log, lines = cause.launch.last_output()
             self._record(
                 WorkloadCrashed(
@@ -104,26 +134,56 @@ class Applications:
 
         self._feed.poll()
         why = missing_feature(build_history(self._feed.of(NodeRefusedRequest.kind)))
-        if why and not await self._has_worked(application):
+        if why and not self._has_worked(error.workload):
             what = f"the workload {error.workload} did no work, and {why}\n{error}"
             raise WorkloadError(what, workload=error.workload) from cause
         raise error
 
-    def _is_under_test(self, application: _Application) -> bool:
-        if not self.has_fault_begun or ApplicationsStayUp.name not in self._invariants:
+    async def _is_under_test(self, workload: str) -> bool:
+        if ApplicationsStayUp.name not in self._invariants:
             return False
-        has_met_ready = bool(application.command.ready)  # the faults have waited for it
-        return has_met_ready or any(copy.activity.succeeded for copy in application.copies)
-
-    async def _has_worked(self, application: _Application) -> bool:
-        """A client with `expect` need not print steps."""
-        if any(copy.activity.has_worked for copy in application.copies):
+        command, copies = self._applications[workload]
+        has_met_ready = bool(command.ready)  # the faults have waited for it
+        if self.has_fault_begun and (has_met_ready or any(copy.activity.succeeded for copy in copies)):
             return True
-        for entry in application.command.expect:
-            if not await is_unwritten(self._cluster, entry["topic"], scaled(LEADER_S)):
-                return True
-        return False
+        if not self._has_worked(workload) and self._watch is not None:
+            await self._clock.sleep_us(_LAST_READ_US)
+        return self._has_worked(workload)
 
-    async def wait_for_producers(self, healed_us: int) -> None:
+    def _has_worked(self, workload: str) -> bool:
+        if any(copy.activity.has_worked for copy in self._applications[workload].copies):
+            return True
+        if self._watch is None:
+            return False
+        consumer = self._watch.consumers.all.get(workload)
+        return self._watch.has_output(workload) or (consumer is not None and consumer.first_us is not None)
+
+    def _is_running(self, workload: str) -> bool:
+        return not all(copy.finished for copy in self._applications[workload].copies)
+
+    async def wait_for_start(self) -> None:
+        if self._consumers is not None:
+            await self._consumers.wait_for_start(self._is_running)
+
+    async def wait_before_restart(self, workload: str) -> None:
+        if self._consumers is not None and self._watch is not None and workload in self._watch.consumers.all:
+            await self._consumers.wait_before_restart(workload)
+
+    async def wait_after_faults(self, healed_us: int) -> None:
+        """Lets the input and the producers go on."""
         if self.has_fault_begun:
             await self.producers.wait_at_end(healed_us)
+        if self._consumers is not None:
+            await self._consumers.wait_for_input(healed_us)
+
+    async def wait_for_consumers(self) -> None:
+        if self._consumers is not None:
+            await self._consumers.wait_at_end(self._is_running)
+
+    async def store_sinks(self) -> None:
+        if self._watch is not None:
+            await self._watch.store_sinks()
+
+    async def store_topics(self) -> None:
+        if self._watch is not None:
+            await self._watch.store_topics()

@@ -109,7 +109,8 @@ class _Pause(_OnCopies):
         return all(client.is_paused for client in self._clients.values())
 
 
-_STEPS: dict[str, type[_Kill | _Pause]] = {Kill.kind: _Kill, GracefulStop.kind: _Stop, Pause.kind: _Pause}
+type WorkloadSteps = _Kill | _Pause
+_STEPS: dict[str, type[WorkloadSteps]] = {Kill.kind: _Kill, GracefulStop.kind: _Stop, Pause.kind: _Pause}
 
 
 class WorkloadAdmission:
@@ -121,7 +122,7 @@ class WorkloadAdmission:
         self._clock = clock
         self._holders: dict[Copy, Action] = {}
 
-    async def admit(self, action: Action, fault: Fault) -> _Kill | _Pause:
+    async def admit(self, action: Action, fault: Fault) -> WorkloadSteps:
         """Reserves the target's copies, and returns the fault's steps. Raises EnvironmentFailure if it cannot start."""
         target = str(action.target)
         if target not in self._workloads.targets or check_target_kind(fault, target):  # an edited schedule

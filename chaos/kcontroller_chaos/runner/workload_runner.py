@@ -7,12 +7,9 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
-from kcontroller_chaos.history.operations import CATCH_UP, EXITED
 from kcontroller_chaos.runner.applications import Applications
-from kcontroller_chaos.runner.consumer_limits import is_consumer, limit_after_kills_s
 from kcontroller_chaos.runner.fault_runner import describe_exception
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
@@ -20,7 +17,7 @@ from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.workloads.workload import Workload, recorded_keys
-from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
+from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, WorkloadError
 from pytest_kcontroller.infra.timing import scaled
@@ -37,25 +34,14 @@ from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.timeouts import within
 
-if TYPE_CHECKING:
-    from kcontroller_chaos.runner.expected_messages import ExpectedMessages
-
-POLL_US = 100_000
-
 
 @dataclass(slots=True)
-class _Group:
-    """Workloads that stop together."""
+class _Running:
+    """A workload that has been started."""
 
+    spec: WorkloadSpec
     stopping: asyncio.Event = field(default_factory=asyncio.Event)
-    running: dict[str, list[asyncio.Task[None]]] = field(default_factory=dict)
-    """The tasks of each workload."""
-    commands: list[str] = field(default_factory=list)
-    """Those of the workloads that run a user's client."""
-    stop_s: float = 0.0
-
-    def is_running(self) -> bool:
-        return any(not task.done() for tasks in self.running.values() for task in tasks)
+    tasks: list[asyncio.Task[None]] = field(default_factory=list)
 
 
 class WorkloadRunner:
@@ -79,38 +65,21 @@ class WorkloadRunner:
         self._record = record
         self._tasks = tasks
         self._recorder = recorder
-        self._first = _Group()
-        self._last = _Group()
-        """A user's consumers stop last."""
-        self._consumers: dict[str, Command] = {}
-        self._expected: ExpectedMessages | None = None
+        self._running: dict[str, _Running] = {}
+        """The workloads that this runner started. In a test, several runners share the recorder."""
+        self._is_stopping = False
         self._ready: list[asyncio.Event] = []
         self._first_acks: list[tuple[asyncio.Event, int]] = []
         """For each client of a producer with `ready_s`: its first acknowledgement, and the time at which the wait ends."""
-        self._ids: list[str] = []
-        """The workloads that this runner started. In a test, several runners share the recorder."""
         self._final: list[tuple[WorkloadSpec, Process]] = []
         self._specs: dict[Copy, WorkloadSpec] = {}
         self.targets: dict[str, tuple[Command, list[Copy]]] = {}
         """The workload and the copies that each `workload:` target names."""
 
     def start(self, specs: Sequence[WorkloadSpec], seed: int) -> None:
-        commands = {spec.id: spec.workload for spec in specs if isinstance(spec.workload, Command)}
-        if any(command.expect for command in commands.values()):
-            from kcontroller_chaos.runner.expected_messages import ExpectedMessages  # imports the tests' checker
-
-            self._expected = ExpectedMessages(self._cluster, self._clock, self._recorder, commands)
         for spec in specs:
             self._record_start(spec)
-            self._ids.append(spec.id)
-            if isinstance(spec.workload, Command) and spec.workload.consumes:
-                self._consumers[spec.id] = spec.workload
-            group = self._group(spec)
-            if isinstance(spec.workload, Command):
-                group.commands.append(spec.id)
-            group.stop_s = max(group.stop_s, spec.stop_s)
-
-            running = group.running.setdefault(spec.id, [])
+            running = self._running[spec.id] = _Running(spec)
             for number in range(spec.processes):
                 process = self._process(spec, seed, number)
                 if isinstance(spec.workload, Command):
@@ -122,7 +91,7 @@ class WorkloadRunner:
                 if isinstance(spec.workload, Produce) and spec.workload.ready_s:
                     until_us = self._clock.now_us() + round(scaled(spec.workload.ready_s) * 1e6)
                     self._first_acks.append((process._ready, until_us))
-                running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
+                running.tasks.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
             if type(spec.workload).final_read is not Workload.final_read:
                 self._final.append((spec, self._process(spec, seed, 0, final=True)))
 
@@ -165,7 +134,8 @@ class WorkloadRunner:
         except WorkloadError as error:
             if self._applications is None:
                 raise
-            await self._applications.handle_failure(error, process.number)
+            if not (self._is_stopping and self._applications.is_helper(spec.id)):  # what it called may have stopped
+                await self._applications.handle_failure(error, process.number)
         else:
             if process.running:
                 self._record(WorkloadExited(workload=spec.id, copy=process.number))
@@ -186,25 +156,9 @@ class WorkloadRunner:
 
     def ready_again_s(self, copy: Copy) -> float:
         """Returns the time for a copy to meet `ready` again, if a fault ends its process now."""
-        return limit_after_kills_s(self._specs[copy], "ready_s", self._killed_members(planned=1))
-
-    def _catch_up_s(self) -> dict[str, float]:
-        kills = self._killed_members()
-        return {spec.id: limit_after_kills_s(spec, "catch_up_s", kills) for spec in self._specs.values()}
-
-    def _killed_members(self, planned: int = 0) -> int:
-        """Counts over all consumers, because they may share a group. Built-in brokers have no groups."""
-        if self._cluster.has(REPORTS):
-            return 0
-        return planned + sum(copy.restarts for copy, spec in self._specs.items() if is_consumer(spec))
-
-    async def mark_healed(self) -> None:
-        """Call it once the last fault has healed."""
-        if self._expected is not None:
-            await self._expected.find_empty_outputs()
-
-    def _group(self, spec: WorkloadSpec) -> _Group:
-        return self._last if is_consumer(spec) else self._first
+        spec = self._specs[copy]
+        assert isinstance(spec.workload, Command)
+        return spec.workload.ready_s + (0 if self._applications is None else self._applications.rejoin_s(spec.id))
 
     def _process(self, spec: WorkloadSpec, seed: int, number: int, *, final: bool = False) -> Process:
         return Process(
@@ -215,56 +169,48 @@ class WorkloadRunner:
             number=number,
             partitions=spec.partitions,
             _recorder=self._recorder,
-            _stopping=self._group(spec).stopping,
+            _stopping=self._running[spec.id].stopping,
             _final=final,
         )
 
     async def stop(self) -> None:
-        """Stops the workloads. A user's consumers first get time to process what the others had acknowledged."""
-        await self._stop(self._first)
-        if self._last.running:
-            since_us = self._clock.now_us()
-            catch_ups = [self._tasks.start(self._catch_up(name), name=f"catch-up {name}") for name in self._consumers]
-            for task in catch_ups:
-                await wait_done(task)
-            if self._expected is not None:
-                await self._expected.wait(since_us, self._last.is_running, self._catch_up_s())
-            await self._stop(self._last)
+        """Stops the input, then the consumers once they have caught up, and last what only serves those."""
+        self._is_stopping = True
+        applications = self._applications
+        if applications is None:
+            await self._stop(list(self._running))
+            return
+        commands = {spec.id: spec.workload for spec in self._specs.values()}
+        helpers = [name for name in commands if applications.is_helper(name)]
+        consumers = [name for name, command in commands.items() if isinstance(command, Command) and command.catches_up]
+        await self._stop([name for name in self._running if name not in (*consumers, *helpers)])
+        await applications.wait_for_consumers()
+        await self._stop(consumers)
+        await applications.store_sinks()
+        await self._stop(helpers)
 
-    async def _stop(self, group: _Group) -> None:
+    async def _stop(self, names: Sequence[str]) -> None:
         """Lets the operations in progress finish. Those that take too long are cancelled and recorded as `info`."""
-        if not group.stopping.is_set():
-            for name in group.commands:
-                exited = [number for number, task in enumerate(group.running[name]) if task.done()]
-                self._record(WorkloadStopping(workload=name, copies=len(group.running[name]), exited_copies=exited))
-        group.stopping.set()
+        group = [self._running[name] for name in names]
+        for workload in group:
+            if isinstance(workload.spec.workload, Command) and not workload.stopping.is_set():
+                exited = [number for number, task in enumerate(workload.tasks) if task.done()]
+                self._record(
+                    WorkloadStopping(workload=workload.spec.id, copies=len(workload.tasks), exited_copies=exited)
+                )
+            workload.stopping.set()
 
-        running = [task for tasks in group.running.values() for task in tasks]
+        running = [task for workload in group for task in workload.tasks]
+        stop_s = max((workload.spec.stop_s for workload in group), default=0)
         with suppress(TimeoutError):
-            async with within(scaled(group.stop_s)):
+            async with within(scaled(stop_s)):
                 for task in running:
                     await wait_done(task)
         for task in running:
             task.cancel()
         for task in running:
             await wait_done(task)
-        self._recorder.abandon_open(group.running)
-
-    async def _catch_up(self, name: str) -> None:
-        consumer = self._consumers[name]
-        recorder = self._recorder
-        operation = recorder.invoke(name, 0, CATCH_UP, {})
-        deadline_us = self._clock.now_us() + round(scaled(self._catch_up_s()[name]) * 1e6)
-        missing = {topic: recorder.acknowledged[topic] for topic in consumer.consumes}
-        while True:
-            missing = {topic: values - recorder.processed[name, topic] for topic, values in missing.items()}
-            if not any(missing.values()):
-                return operation.ok()
-            if all(task.done() for task in self._last.running[name]):
-                return operation.fail(EXITED)
-            if self._clock.now_us() >= deadline_us:
-                return operation.fail("TIMED_OUT")
-            await self._clock.sleep_us(POLL_US)
+        self._recorder.abandon_open(names)
 
     async def read_back(self) -> None:
         """Performs the final reads of all partitions that were written, concurrently."""
@@ -278,8 +224,8 @@ class WorkloadRunner:
         reading = [self._tasks.start(_read(read), name=f"final read {read.partition}") for read in reads]
         for task in reading:
             await wait_done(task)
-        if self._expected is not None:
-            await self._expected.store_logs()
+        if self._applications is not None:
+            await self._applications.store_topics()
 
     async def final_reads(self) -> EnvironmentFailure | None:
         """Calls `final_read` of each workload in turn. Returns the first failure, so that the run can still be completed."""
@@ -289,7 +235,7 @@ class WorkloadRunner:
         except EnvironmentFailure as failure:
             return failure
         finally:
-            self._recorder.abandon_open(self._ids)
+            self._recorder.abandon_open(self._running)
         return None
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
@@ -52,10 +52,12 @@ class OperationRecorder:
         """Identifies the values that commands have written, which must be unique in the run."""
         self.command_topics: dict[str, None] = {}
         """The topics that commands have produced to, whatever the outcome."""
-        self.acknowledged = defaultdict[str, set[str]](set)
-        """The values of each topic that any producer had acknowledged."""
-        self.processed = defaultdict[tuple[str, str], set[str | None]](set)
-        """The values that each command has processed, by workload and topic."""
+        self.acknowledged_us: dict[TopicPartition, int] = {}
+        """When the latest acknowledged `produce` of each partition began."""
+        self.numbers: set[bytes] = set()
+        """Those that `{n}` has given."""
+        self.on_consume: Callable[[Operation], None] = lambda step: None
+        """Gets each `consume` step of a command that is `ok`."""
         self.expected = defaultdict[str, list[str]](list)
         """The messages that commands have declared for each topic."""
 
@@ -71,6 +73,8 @@ class OperationRecorder:
         self._count += 1
         if f == PRODUCE:
             self.written[TopicPartition(fields["topic"], fields["partition"])] = None
+            if "n" in fields:
+                self.numbers.add(b"%d" % fields["n"])
         elif f == CLIENT_PRODUCE:
             self.command_topics[fields["topic"]] = None
         return Invocation(self, self._count - 1)
@@ -80,10 +84,10 @@ class OperationRecorder:
         if operation not in self._open:
             raise ValueError(f"operation {operation} is already complete")
         step = self._write(self._open[operation] | {"type": outcome}, fields, t_us)
-        if outcome == OK and step["f"] in (PRODUCE, CLIENT_PRODUCE) and step["value"] is not None:
-            self.acknowledged[step["topic"]].add(step["value"])
+        if outcome == OK and step["f"] == PRODUCE:
+            self.acknowledged_us[TopicPartition(step["topic"], step["partition"])] = self._open[operation]["t_us"]
         elif outcome == OK and step["f"] == CLIENT_CONSUME:
-            self.processed[step["workload"], step["topic"]].add(step["value"])
+            self.on_consume(step)
         elif outcome == OK and step["f"] == EXPECT:
             self.expected[step["topic"]].append(step["value"])
         self.succeeded[self._open.pop(operation)["workload"]] += outcome == OK

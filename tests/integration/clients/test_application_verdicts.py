@@ -13,9 +13,9 @@ from threading import Event, Timer
 
 import confluent_kafka
 import pytest
+from kcontroller_chaos.runner.expected_messages import ExpectedMessages
 
 from kcontroller_chaos.history.operations import CLIENT_CONSUME, OperationLog
-from kcontroller_chaos.runner.expected_messages import ExpectedMessages
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
 from pytest_kcontroller.errors import InvariantError

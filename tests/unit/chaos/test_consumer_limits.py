@@ -3,10 +3,10 @@
 from pathlib import Path
 
 import pytest
+from kcontroller_chaos.runner.consumer_limits import limit_after_kills_s, overtime_s
 
 from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
-from kcontroller_chaos.runner.consumer_limits import limit_after_kills_s, overtime_s
 
 CONSUMER = 'consumes = ["t"]\n'
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache
-from typing import NotRequired, TypedDict
+from typing import NotRequired, TypedDict, cast
 
-from kcontroller_chaos.analysis.clients.applications.consumers import Consumers
-from kcontroller_chaos.analysis.clients.applications.late_start import late_start_notes
+from kcontroller_chaos.analysis.clients.applications.consumer_figures import consumer_counts, first_reprocessed
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import consumer_verdicts
 from kcontroller_chaos.analysis.clients.applications.writes_at_faults import writes_at_faults
 from kcontroller_chaos.analysis.clients.records.causes import Causes
 from kcontroller_chaos.analysis.clients.records.commands import Application, applications, missing_feature
@@ -59,7 +59,12 @@ class RecordCounts(TypedDict):
     """The values whose last send by a `command` ended in an error, and that were never acknowledged."""
     expected: NotRequired[int]
     expected_lost: NotRequired[int | None]
-    """How often a message of `expect` is missing from its topic or at a consumer."""
+    """How often a message of `expect` is missing from its topic."""
+    consumer_recoveries_s: NotRequired[dict[str, float | None]]
+    """For each fault, the time from its healing until all consumers had worked again. None if one never did."""
+    consumer_recovery_s: NotRequired[float | None]
+    consumer_lag: NotRequired[int | None]
+    rebalances: NotRequired[int | None]
     isr_shrinks: int
     """The removals by leaders. Those by the controller do not count."""
     client_unavailable_s: float | None
@@ -77,13 +82,12 @@ def analyse(history: History) -> Analysis:
 
 def _command_notes(history: History, commands: Mapping[str, Application]) -> list[str]:
     if not any(command.expect for command in commands.values()):
-        return list(late_start_notes(history, commands, ()))
+        return []
     from kcontroller_chaos.analysis.clients.applications.arrivals import (
         arrivals,  # most campaigns do not need the checker
     )
 
-    result = arrivals(history)
-    return [*late_start_notes(history, commands, result.empty_when_healed), *result.notes]
+    return arrivals(history).notes
 
 
 def _forced_stop_notes(history: History) -> Iterator[str]:
@@ -109,8 +113,6 @@ class Analysis:
         steps = self.completed.counting(history.operations())
         ledger = Ledger(steps, commands, gaps_by, is_kafka=is_kafka, has_exact_values=history.schema >= EXACT_SCHEMA)
         causes = Causes(history, ledger.partitions)
-        consumers = Consumers(history, ledger, causes)
-        self.consumers = consumers.tally
         self._idle = not ledger.partitions
         self._missing_feature = missing_feature(history) if commands else ""
 
@@ -137,9 +139,9 @@ class Analysis:
         self.hidden_faults = ledger.availability.hidden_faults(history)
         produced = [message for partition in logs.partitions.values() for message in partition.produced.values()]
         self.counts = self._count(history, ledger, causes, logs, produced)
-        self.examples = {"duplicates": logs.first_duplicate, "reprocessed": consumers.first_reprocessed}
+        self.examples = {"duplicates": logs.first_duplicate, "reprocessed": ""}
         """For these counts, a description of one record."""
-        self._add_command_counts(history, commands, consumers, produced)
+        self._add_command_counts(history, commands, produced)
         if any(command.expect for command in commands.values()):
             self._add_expected_counts(history, commands, logs.duplicated)
         sends = ledger.availability.sends
@@ -211,11 +213,12 @@ class Analysis:
         )
 
     def _add_command_counts(
-        self, history: History, commands: Mapping[str, Application], consumers: Consumers, produced: list[Produced]
+        self, history: History, commands: Mapping[str, Application], produced: list[Produced]
     ) -> None:
-        if any(command.consumes for command in commands.values()):
-            self.counts["skipped"] = consumers.skipped
-            self.counts["reprocessed"] = consumers.reprocessed
+        if any(command.input_topics for command in commands.values()):
+            run = consumer_verdicts(history)
+            self.counts.update(cast("RecordCounts", consumer_counts(run)))
+            self.examples["reprocessed"] = first_reprocessed(run)
         if abandoned := sum(message.abandoned for message in produced):
             self.counts["abandoned"] = abandoned
 

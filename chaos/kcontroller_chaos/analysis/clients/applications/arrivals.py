@@ -8,14 +8,13 @@ from functools import lru_cache
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.applications.alternatives import route
-from kcontroller_chaos.analysis.clients.applications.backlog import Backlog
-from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, as_bytes, records_of
-from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import Judgement, consumer_verdicts
+from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, Logs, as_bytes, records_of
 from kcontroller_chaos.analysis.clients.applications.matching import UNKNOWN, Mention
 from kcontroller_chaos.analysis.clients.applications.messages import Messages
-from kcontroller_chaos.analysis.clients.applications.stored_logs import load_logs
 from kcontroller_chaos.analysis.clients.applications.topic import Topic
 from kcontroller_chaos.analysis.clients.applications.tracked import (
+    ABORTED,
     DECLARED,
     FINAL_VALUES,
     IN_ORDER,
@@ -37,13 +36,13 @@ from kcontroller_chaos.analysis.clients.records.values import (
     is_misprinted,
     is_plain,
 )
+from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
     EXPECT,
     OK,
     PRODUCE,
-    TOPIC_READ,
     Operation,
 )
 from kcontroller_chaos.history.read import History
@@ -56,28 +55,24 @@ def arrivals(history: History) -> Arrivals:
     return Arrivals(history)
 
 
-def consumer_report(value: str | None, t_us: int = 0) -> Mention:
-    """Returns what a `consume` step shows of its record."""
-    data = None if value is None else as_bytes(value)
-    return Mention(partition=None, offset=None, key=UNKNOWN, value=data, t_us=t_us)
-
-
 class Arrivals:
     """The findings of all entries, and the number of messages that they expect."""
 
     def __init__(self, history: History) -> None:
         self._history = history
         self._applications = applications(history)
-        self._missing_feature = missing_feature(history)
-        self._logs: dict[str, dict[int, Log]] = {}
-        self._due_ends: dict[str, dict[int, int]] = {}
+        self._run = consumer_verdicts(history)
+        self._logs = self._run.logs
         self._printed = defaultdict[str, list[object]](list)
         self._acknowledged = defaultdict[str, set[str]](set)
         self._processed = defaultdict[tuple[str, str], list[Mention]](list)
         self._printed_as_processed = defaultdict[tuple[str, str], set[str | None]](set)
         self.findings: list[Finding] = []
         self.notes: list[str] = []
-        self.empty_when_healed: set[str] = set()
+        self.unchecked: list[str] = []
+        self.witness: Mapping[str, Any] = {}
+        """That of the first consumer which lost a message or stalled."""
+        self._lost = 0
         self.expected = 0
         self.checks = 0
         self.duplicated = Counter[str]()
@@ -88,7 +83,6 @@ class Arrivals:
                 self._add(step)
         entries = [Expectation(**keys) for application in self._applications.values() for keys in application.expect]
         self._entries_by_output = Counter(name for entry in entries for name in entry.outputs)
-        self._backlog = Backlog(history, self._logs, entries)
         for entry in entries:
             try:
                 self.findings += self._check(entry)
@@ -97,22 +91,19 @@ class Arrivals:
 
     @property
     def lost(self) -> int | None:
-        """How often a message is missing from its topic or at a consumer. None if that is not known."""
-        losses = [finding for finding in self.findings if finding.check == NOTHING_LOST]
-        certain = sum(not finding.is_doubt for finding in losses)
-        return None if losses and not certain else certain
+        """How often a message is missing from its topic. None if that is not known."""
+        is_in_doubt = any(finding.is_doubt and finding.check == NOTHING_LOST for finding in self.findings)
+        return None if is_in_doubt and not self._lost else self._lost
 
     def _add(self, step: Operation) -> None:
-        if step["f"] == TOPIC_READ:
-            self._logs[step["topic"]] = load_logs(step)
-            self._due_ends[step["topic"]] = dict(step["due_ends"])
-            if step.get("empty_when_healed"):
-                self.empty_when_healed.add(step["topic"])
-        elif step["f"] == EXPECT:
+        if step["f"] == EXPECT:
             self._printed[step["topic"]].append(step["value"])
         elif step["f"] == CLIENT_CONSUME:
-            self._processed[step["workload"], step["topic"]].append(consumer_report(step.get("value"), step["t_us"]))
-            self._printed_as_processed[step["workload"], step["topic"]].add(step.get("value"))
+            value = step.get("value")
+            data = None if value is None else as_bytes(value)
+            report = Mention(partition=None, offset=None, key=UNKNOWN, value=data, t_us=step["t_us"])
+            self._processed[step["workload"], step["topic"]].append(report)
+            self._printed_as_processed[step["workload"], step["topic"]].add(value)
         elif step["f"] in (PRODUCE, CLIENT_PRODUCE) and step["value"] is not None:
             self._acknowledged[step["topic"]].add(step["value"])
 
@@ -123,39 +114,38 @@ class Arrivals:
         if shared := [name for name in entry.alternatives if self._entries_by_output[name] > 1]:
             yield _doubt(NOTHING_LOST, f"the alternative {shared[0]!r} is also in the `expect` of another workload")
             return
-        topics = entry.as_topics(self._logs, self._printed[entry.topic], self._consumers)
-        expected = topics[0].expected or ()
+        progress = next((result for result in self._run.all if result.channel.entry == entry), None)
+        if progress is not None and not progress.channel.has_match and progress.verdict.verdict == Outcome.UNKNOWN:
+            yield _doubt(NOTHING_LOST, self._why_unread(entry) or progress.verdict.seen)
+            return
+
+        logs = self._logs
+        has_batches = entry.by_number
+        if entry.by_number:
+            entry, logs = entry.split_by_number(logs, self._run.consumers.numbers)
+        topics = entry.as_topics(logs, self._printed[entry.topic], self._consumers)
+        not_due = () if progress is None else progress.not_due
+        expected = [identity for identity in topics[0].expected or () if identity not in not_due]
         self.expected += len(expected)
         self.checks += len(expected) or 1  # an empty topic is one check
+        if why := self._why_undecidable(entry, topics, expected):
+            yield _doubt(NOTHING_LOST, why)
+            return
         if entry.source and (why := self._why_incomplete(entry.source)):
             yield _doubt(NOTHING_LOST, why)
-        if not expected and entry.messages is None:
-            why = f"{entry.source!r} has no message" if entry.source else "the client printed no `expect` step"
-            yield _doubt(NOTHING_LOST, f"nothing was expected in {entry.topic!r}, because {why}")
-            return
-        if expected and (why := self._excuse_for_no_output(entry)):
-            yield _doubt(NOTHING_LOST, f"nothing arrived in {entry.topic!r}, and {why}")
-            return
-        if self._has_misprinted_identities(entry, topics):
-            yield _doubt(NOTHING_LOST, describe_misprint("an `expect` step", entry.topic))
-            return
         for topic in topics:
-            yield from self._drop_misprinting_consumers(topic)
-            if expected and self._missing_feature:
-                yield from self._drop_idle_consumers(topic)
-            if _has_equal_values(topic) and topic.consumers:
+            topic.expected = expected
+            self._drop_misprinting_consumers(topic)
+            if topic.consumers and not has_batches and _has_equal_values(topic):
                 topic.consumers = {}
                 yield _doubt(NOTHING_LOST, f"`consume` steps cannot tell apart the equal values in {topic.name!r}")
 
-        unreached = self._backlog.unwritten(entry, expected)
-        stalled = self._backlog.stalled(entry, expected)
         checks = []
+        findings: list[Finding] = []
         for topic in route(topics):
-            check = TopicCheck(topic, self._history)
-            for finding in self._check_topic(entry, topic, check, unreached):
-                hint = None if finding.is_doubt else stalled.get(finding.absent)
-                yield finding._replace(text=f"{finding.text}; {hint}") if hint else finding
-            checks.append(check)
+            checks.append(TopicCheck(topic, self._history))
+            findings += self._check_topic(entry, logs, topic, checks[-1], progress)
+        yield from self._judge_absent(entry, findings, progress)
         if any(log.doubt for topic in topics for log in topic.logs.values()):
             return  # the findings say so, and the unread records may have keys
         if entry.in_order and not any(check.ordered_pairs for check in checks):
@@ -163,6 +153,50 @@ class Arrivals:
             yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
         if entry.final_values and not any(check.final_keys for check in checks):
             yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
+
+    def _why_unread(self, entry: Expectation) -> str:
+        return next((log.doubt for topic in entry.outputs for log in self._logs[topic].values() if log.doubt), "")
+
+    def _why_undecidable(self, entry: Expectation, topics: Sequence[Topic], expected: Sequence[Hashable]) -> str:
+        if not expected and entry.messages is None:
+            why = f"no message of {entry.source!r} was due" if entry.source else "the client printed no `expect` step"
+            return f"nothing was expected in {entry.topic!r}, because {why}"
+        if expected and (why := self._excuse_for_no_output(entry)):
+            return f"nothing arrived in {entry.topic!r}, and {why}"
+        if self._has_misprinted_identities(entry, topics):
+            return describe_misprint("an `expect` step", entry.topic)
+        return ""
+
+    def _judge_absent(
+        self, entry: Expectation, findings: Sequence[Finding], progress: Judgement | None
+    ) -> Iterator[Finding]:
+        """Yields the findings. The consumer's progress replaces those on messages that did not arrive."""
+        absent = [finding for finding in findings if finding.absent is not None]
+        yield from (finding for finding in findings if finding.absent is None)
+        if progress is None or any(finding.is_doubt for finding in absent):  # the output cannot prove a loss
+            if absent and (why := self._why_still_working(entry)):
+                absent = [_doubt(NOTHING_LOST, f"{absent[0].text}; {why}")]
+            self._lost += sum(not finding.is_doubt for finding in absent) if progress is None else 0
+            yield from absent if progress is None else (finding for finding in absent if finding.is_doubt)
+            return
+
+        verdict = progress.verdict
+        self.unchecked += verdict.unchecked
+        if verdict.verdict == Outcome.UNKNOWN:
+            yield _doubt(NOTHING_LOST, verdict.seen)
+        elif verdict.verdict == Outcome.VIOLATED:
+            self._lost += progress.missing
+            self.witness = self.witness or verdict.witness or {}
+            aborted = "; its transaction was aborted" if absent and absent[0].kind == ABORTED else ""
+            yield Finding(NOTHING_LOST, "progress", verdict.seen + aborted)
+
+    def _why_still_working(self, entry: Expectation) -> str:
+        for result in self._run.all:
+            consumer = result.consumer
+            is_behind = result.missing and result.verdict.verdict == Outcome.UNKNOWN and not consumer.has_exited
+            if is_behind and entry.topic in consumer.application.outputs:
+                return result.verdict.seen
+        return ""
 
     def _excuse_for_no_output(self, entry: Expectation) -> str:
         """Returns the rejection that can explain why the writers of the entry's topic delivered nothing, if any."""
@@ -186,48 +220,29 @@ class Arrivals:
         unexpected = [identity for identity in sorted(stored - printed) if not is_plain(identity)]
         return is_misprinted(printed, stored, unexpected)
 
-    def _drop_misprinting_consumers(self, topic: Topic) -> Iterator[Finding]:
-        """Leaves the consumers whose steps do not show their records out of the checks, and yields a doubt for each."""
-        if not topic.consumers or self._history.schema < EXACT_SCHEMA:
+    def _drop_misprinting_consumers(self, topic: Topic) -> None:
+        """Leaves the consumers whose steps do not show their records to `consumers-process-records`."""
+        if not topic.consumers:
             return
         records = [record for log in topic.logs.values() for record in (*log.records, *log.aborted)]
         stored = {None if record.value is None else as_text(record.value) for record in records}
-        consumers = dict(topic.consumers)
-        for name in topic.consumers:
-            printed = self._printed_as_processed[name, topic.name]
-            if is_misprinted(printed, stored, stored - printed):
-                del consumers[name]
-                yield _doubt(NOTHING_LOST, describe_misprint(f"the consumer {name}", topic.name))
-        topic.consumers = consumers
-
-    def _drop_idle_consumers(self, topic: Topic) -> Iterator[Finding]:
-        """Leaves the consumers that processed nothing in any topic out of the checks, and yields a doubt for each."""
-        if not any(log.records for log in topic.logs.values()):
-            return
-        working = {name for (name, _), reports in self._processed.items() if reports}
-        for name in topic.consumers:
-            if name not in working:
-                yield _doubt(NOTHING_LOST, f"the consumer {name} processed nothing, and {self._missing_feature}")
-        topic.consumers = {name: reports for name, reports in topic.consumers.items() if name in working}
+        printed = {name: self._printed_as_processed[name, topic.name] for name in topic.consumers}
+        exact = [name for name, values in printed.items() if not is_misprinted(values, stored, stored - values)]
+        topic.consumers = {name: topic.consumers[name] for name in exact}
 
     def _check_topic(
-        self, entry: Expectation, topic: Topic, check: TopicCheck, unreached: Mapping[Hashable, str]
+        self, entry: Expectation, logs: Logs, topic: Topic, check: TopicCheck, progress: Judgement | None
     ) -> Iterator[Finding]:
         optional = {NO_DUPLICATES: entry.no_duplicates, IN_ORDER: entry.in_order, FINAL_VALUES: entry.final_values}
         requested = [NOTHING_LOST, NOTHING_UNEXPECTED, *(name for name in optional if optional[name])]
-        excuses = self._excuses(entry, topic) if entry.source else {}
-        if unreached:
-            excuses[FINAL_VALUES] = next(iter(unreached.values()))
-        unprocessed = {name: self._backlog.unprocessed(topic, name) for name in topic.consumers}
-        delayed = self._backlog.delayed(entry) if topic.consumers else {}
+        excuses = self._excuses(entry, logs, topic) if entry.source else {}
+        if progress is not None and progress.missing and progress.verdict.verdict == Outcome.UNKNOWN:
+            excuses[FINAL_VALUES] = progress.verdict.seen
         findings = list(check.findings())
         self._count_copies(topic, findings)
         for finding in findings:
-            if finding.check in requested:
-                backlog = unprocessed[finding.consumer] if finding.consumer else unreached
-                excuse = backlog.get(finding.absent) or excuses.get(finding.check)
-                if finding.is_behind and not excuse:
-                    excuse = delayed.get(finding.absent)
+            if finding.check in requested and not finding.consumer:  # `consumers-process-records` has its losses
+                excuse = excuses.get(finding.check)
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
@@ -241,25 +256,17 @@ class Arrivals:
             self.first_duplicate = copies[0].text
 
     def _consumers(self, topic: str) -> dict[str, list[Mention]]:
-        names = [name for name, application in self._applications.items() if topic in application.consumes]
+        names = [name for name in self._applications if self._processed[name, topic]]
         return {name: sorted(self._processed[name, topic], key=lambda report: report.t_us) for name in names}
 
-    def _excuses(self, entry: Expectation, topic: Topic) -> dict[str, str]:
+    def _excuses(self, entry: Expectation, logs: Logs, topic: Topic) -> dict[str, str]:
         """Returns, by check, why the source's final log cannot prove a violation."""
         excuses = {NOTHING_UNEXPECTED: self._why_incomplete(entry.source) or self._why_truncated(entry.source)}
         excuses[IN_ORDER] = self._why_removed(entry.source)  # the first copy of a message may be gone
+        excuses[FINAL_VALUES] = excuses[NOTHING_UNEXPECTED]
 
-        inputs: Mapping[Any, ConsumedRecord] = entry.inputs(self._logs)
-        ends = self._due_ends[entry.source]
-        late = {identity for identity, record in inputs.items() if record.offset >= ends.get(record.partition, 0)}
+        inputs: Mapping[Any, ConsumedRecord] = entry.inputs(logs)
         messages = Messages(topic)
-        missing = [message for message in messages.all if message.expected and not message.copies]
-        for consumer in topic.consumers:
-            missing += messages.missing(consumer)
-        if missing and all(message.identity in late for message in missing):
-            excuses[NOTHING_LOST] = f"{entry.source!r} got the message only during `catch_up_s` or later"
-        excuses[FINAL_VALUES] = excuses.get(NOTHING_LOST) or excuses[NOTHING_UNEXPECTED]
-
         origins = defaultdict[bytes | None, set[int]](set)  # the source partitions of each output key
         for record in records_of(topic.logs):
             identity = messages.identity_of(record)

@@ -1,158 +1,213 @@
-"""Compares what the consumers among the `command` clients processed with the acknowledged records in the final logs."""
+"""Passes a run's events, records and steps to the `Progress` of each consumer that they concern."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Callable, Container, Mapping
+from functools import partial
+from operator import itemgetter
 
-from kcontroller_chaos.analysis.clients.applications.progress import Progress, Skip
-from kcontroller_chaos.analysis.clients.applications.restarts import last_restart
-from kcontroller_chaos.analysis.clients.records.causes import Causes
-from kcontroller_chaos.analysis.clients.records.commands import Application, missing_feature
-from kcontroller_chaos.analysis.clients.records.entries import (
-    PartitionLedger,
-    Record,
-)
-from kcontroller_chaos.analysis.clients.records.ledger import Ledger
-from kcontroller_chaos.analysis.clients.records.tally import Tally
-from kcontroller_chaos.analysis.clients.records.values import describe_misprint, is_misprinted, quote_value
+from kcontroller_chaos.analysis.clients.applications.expectation import Logs, as_bytes
+from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.progress import Faults, Progress
+from kcontroller_chaos.analysis.clients.applications.stored_logs import load_logs
+from kcontroller_chaos.analysis.clients.records.commands import Application, applications
 from kcontroller_chaos.analysis.health.model import step_us
-from kcontroller_chaos.analysis.intervals import seconds
-from kcontroller_chaos.analysis.tolerances import STEP_US
-from kcontroller_chaos.history.operations import EXITED, OK
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.analysis.tolerances import GROUP_SESSION_US, STEP_US
+from kcontroller_chaos.history.operations import CLIENT_CONSUME, OK, PRODUCE, TOPIC_READ, Operation
+from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.cluster.records import ConsumedRecord
+from pytest_kcontroller.model import history as kinds
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.utils.wording import abridge
+from pytest_kcontroller.model.workload_target import workload_of
+
+FIRST_SCHEMA = 23
+"""Earlier runs do not record when a consumer made progress."""
+TICK_US = 250_000
+"""How often the clocks are read."""
+RESTARTS = ("kill", "graceful_stop")
+"""The kinds of fault that end a workload's process."""
 
 
 class Consumers:
-    """Checks what each consumer processed.
+    """The `command` workloads with input topics. `numbers` has those that `{n}` has given so far."""
 
-    `skipped` and `reprocessed` are sums over the consumers, and None if they are not known.
-    """
+    def __init__(self, commands: Mapping[str, Application], numbers: Container[bytes], scale: float) -> None:
+        self.numbers = numbers
+        self.faults = Faults()
+        self.all = {
+            name: Progress(name, application, self.faults, scale)
+            for name, application in commands.items()
+            if application.input_topics
+        }
+        self.sessions_us: dict[str, int] = {}
+        """The session timeout of each group whose members were seen to join."""
+        self.fetched: set[str] = set()
+        """The topics from which a user's client has fetched."""
+        self.generations: dict[tuple[str, int], int] = {}
+        """When each generation of a group began."""
+        self._groups = defaultdict[str, set[str]](set)
+        """The groups that read each topic."""
+        self._applied: set[str] = set()
+        self._update_sessions()
+        self.handlers: dict[str, Callable[[Event], None]] = {
+            kinds.FaultAsked.kind: self._ask,
+            kinds.FaultApplied.kind: self._apply,
+            kinds.FaultHealed.kind: self._heal,
+            kinds.FaultNotApplied.kind: self._heal,
+            kinds.FaultSkipped.kind: self._heal,
+            kinds.TrafficFetchBegan.kind: self._begin_fetching,
+            kinds.TrafficJoined.kind: self._join,
+            kinds.TrafficAssigned.kind: self._assign,
+            kinds.TrafficCommitted.kind: self._commit,
+            kinds.WorkloadExited.kind: self._exit,
+            kinds.WorkloadCrashed.kind: self._exit,
+            kinds.WorkloadRestarted.kind: self._restart,
+            kinds.WorkloadRespawned.kind: self._restart,
+            kinds.WorkloadStopping.kind: self._stop,
+        }
+        """For each kind of event that matters."""
 
-    def __init__(self, history: History, ledger: Ledger, causes: Causes) -> None:
-        self.tally = Tally()
-        self._history = history
-        self._step_us = step_us(history)
-        self._causes = causes
-        self.reprocessed: int | None = None
-        self.first_reprocessed = ""
-        self._restarts = {name: last_restart(history, name) for name in ledger.applications}
-        self._why_behind = {name: restart.why_behind() for name, restart in self._restarts.items() if restart}
-        for name, application in ledger.applications.items():
-            for topic in application.consumes:
-                partitions = {tp: partition for tp, partition in sorted(ledger.partitions.items()) if tp.topic == topic}
-                if ledger.has_exact_values and _has_misprinted(application, topic, partitions.values()):
-                    self.tally.doubt(describe_misprint(f"the consumer {name}", topic))
-                    continue
-                if ledger.has_exact_values and topic in ledger.misreported:
-                    self.tally.doubt(ledger.misreported[topic])
-                self._check_topic(name, application, topic, partitions)
+    def add_record(self, t_us: int, record: ConsumedRecord) -> None:
+        for consumer in self.all.values():
+            for channel in consumer.channels:
+                entry = channel.entry
+                if entry is not None and record.topic in entry.outputs:
+                    consumer.add_output(t_us, channel, entry.identities(record, self.numbers))
+                elif record.topic == channel.source and (entry is None or entry.selects(record)):
+                    identities = [record.value] if entry is None else entry.identities(record, self.numbers)
+                    tp = TopicPartition(record.topic, record.partition)
+                    for identity in identities:
+                        if identity is not None:
+                            consumer.add_input(t_us, channel, tp, record.offset, identity)
 
-        self.skipped: int | None = self.tally.violations
-        if not self.skipped and (self.tally.undecided or not self.tally.checks):
-            self.skipped = None
+    def add_step(self, step: Operation) -> None:
+        """Adds a `consume` step that is `ok`."""
+        consumer = self.all[step["workload"]]
+        consumer.prints_steps = True
+        value = step.get("value")
+        for channel in consumer.channels:
+            if channel.entry is None and channel.source == step["topic"]:
+                consumer.add_output(step["t_us"], channel, [] if value is None else [as_bytes(value)])
 
-    def _check_topic(
-        self, name: str, application: Application, topic: str, partitions: dict[TopicPartition, PartitionLedger]
-    ) -> None:
-        checks = self.tally.checks
-        spread = {value for partition in partitions.values() for value in partition.stray_values}
-        for tp, partition in partitions.items():
-            for value in partition.produced:
-                if times_us := application.processed.get((topic, value)):
-                    self.reprocessed = (self.reprocessed or 0) + len(times_us) - 1
-                    if len(times_us) > 1 and not self.first_reprocessed:
-                        when = f"at {seconds(times_us[0])} and again at {seconds(times_us[1])}"
-                        self.first_reprocessed = f"the consumer {name} processed {quote_value(value)} of {tp} {when}"
+    def add_blindness(self, t_us: int, topic: str) -> None:
+        """Adds a time at which the run could not read a topic or a sink to its end."""
+        for consumer in self.all.values():
+            if topic in consumer.application.input_topics or topic in consumer.application.outputs:
+                consumer.rest(t_us)
 
-            log = partition.committed_log()
-            if log is None:
-                self.tally.doubt(self._causes.why_unread(tp))
-            elif len(application.catch_up) < 2:
-                self.tally.doubt(f"the run ended before the consumer {name} had its time to catch up")
-            else:
-                self._check(name, application, tp, partition, log, spread)
-        if self.tally.checks == checks:
-            self.tally.doubt(f"no acknowledged record of {topic!r} was due for the consumer {name}")
+    def advance(self, now_us: int) -> None:
+        for consumer in self.all.values():
+            consumer.advance(now_us)
 
-    def _check(
-        self,
-        name: str,
-        application: Application,
-        tp: TopicPartition,
-        partition: PartitionLedger,
-        log: list[Record],
-        spread: set[str | None],
-    ) -> None:
-        """Checks that the consumer processed each acknowledged message of the partition.
+    def groups_of(self, consumer: Progress) -> set[str]:
+        """Returns the groups that the consumer may belong to. A request does not show which process sent it."""
+        own = consumer.application.group
+        groups = {group for topic in sorted(consumer.application.input_topics) for group in self._groups[topic]}
+        return groups & {own} if own else groups
 
-        Any copy of a message counts. Tombstones and the values `spread` over partitions show no position.
-        """
-        first_offsets = {record.value: record.offset for record in reversed(log) if record.value is not None}
-        last_offsets = {record.value: record.offset for record in log}
-        processed_us = {value: application.processed.get((tp.topic, value), ()) for value in first_offsets}
-        positions = []
-        for value, offset in first_offsets.items():
-            if value not in spread:
-                for t_us in processed_us[value]:
-                    positions.append((t_us, offset))
-        progress = Progress(sorted(positions))  # steps that were read together have one time
-        restart = self._restarts[name]
-        catching_up = self._why_behind.get(name)
-        is_passed_again = restart.passed_over(positions) if restart and catching_up else None
+    def _ask(self, event: Event) -> None:
+        self.faults.active[event["fault"]] = event["t_us"]
 
-        began, ended = application.catch_up
-        due_us = began["t_us"]
-        if ended["type"] == OK:  # an acknowledgement from just before the wait may have been read after its start
-            due_us -= self._step_us
+    def _apply(self, event: Event) -> None:
+        fault = event["fault"]
+        if fault in self.faults.active and fault not in self._applied:  # one on several nodes has an event for each
+            self._applied.add(fault)
+            self.faults.first_us = min(self.faults.first_us, self.faults.active[fault])
+            workload = workload_of(str(event.get("target")))
+            if workload in self.all and event["fault_kind"] in RESTARTS:
+                self.all[workload].add_restart(event["t_us"])
 
-        behind: list[str] = []
-        for value, produced in partition.produced.items():
-            if produced.outcome != OK or value not in first_offsets:
-                continue
-            if processed_us[value]:
-                self.tally.checks += 1
-                continue
-            if produced.first_acknowledged_us > due_us:
-                continue
+    def _heal(self, event: Event) -> None:
+        self.faults.active.pop(event["fault"], None)
+        if event["fault"] in self._applied:
+            self.faults.healed_us = event["t_us"]
+            for consumer in self.all.values():
+                consumer.add_healing(event["t_us"], event["fault"])
 
-            self.tally.checks += 1
-            offset = last_offsets[value]
-            may_reach = is_passed_again is not None and not is_passed_again(offset)
-            skip = None if may_reach else progress.skip_of(offset)
-            if skip is not None and value not in spread and self._is_final(skip, application):
-                seen = (
-                    f"the log has {quote_value(value)} at offset {offset}, but the consumer {name} never processed it"
-                )
-                witness = {"value": value, "consumer": name, "t_us": skip.to_us}
-                self.tally.violate(tp, offset, f"{seen}: {skip.describe(self._history)}", **witness)
-            else:
-                behind.append(f"{quote_value(value)} at offset {offset}")
-        if behind and not application.processed and (why := missing_feature(self._history)):
-            self.tally.doubt(f"the consumer {name} processed nothing, and {why}")
-        elif behind and catching_up:
-            self.tally.doubt(f"the consumer {name} lacks {abridge(behind, limit=1)} in {tp}; {catching_up}")
-        elif behind:
-            end = "it exited" if ended.get("error") == EXITED else "its `catch_up_s` had passed"
-            self.tally.doubt(
-                f"the consumer {name} was still behind in {tp} when {end}: it lacks {abridge(behind, limit=1)}"
-            )
+    def _begin_fetching(self, event: Event) -> None:
+        for partition, offset in event["offsets"].items():
+            self.fetched.add(_topic_of(partition))
+            for consumer in self.all.values():
+                if event["t_us"] < self.faults.first_us and _topic_of(partition) in consumer.application.input_topics:
+                    consumer.positions[partition].starts.append(offset)
+        self._update_sessions()
 
-    def _is_final(self, skip: Skip, application: Application) -> bool:
-        """Whether the consumer can no longer return to the skipped record.
+    def _join(self, event: Event) -> None:
+        group = event["group"]
+        if event["session_timeout_ms"] is not None:
+            self.sessions_us[group] = max(self.sessions_us.get(group, 0), event["session_timeout_ms"] * 1000)
+        self.generations.setdefault((group, event["generation"]), event["t_us"])
+        self._update_sessions()
 
-        A consumer with several threads may finish a record after later ones, so it gets time for that.
-        """
-        began, ended = application.catch_up
-        scale = self._step_us / STEP_US
-        limit_us = round(application.catch_up_s * scale * 1e6)  # the wait is longer after a kill
-        waited_us = min(ended["t_us"] - began["t_us"], limit_us)
-        wait_us = max(self._step_us, waited_us // 2)
-        return ended.get("error") == EXITED or skip.to_us + wait_us <= ended["t_us"]
+    def _assign(self, event: Event) -> None:
+        for partition in event["partitions"]:
+            self._groups[_topic_of(partition)].add(event["group"])
+        self._update_sessions()
+
+    def _commit(self, event: Event) -> None:
+        for partition, offset in event["offsets"].items():
+            topic = _topic_of(partition)
+            self._groups[topic].add(event["group"])
+            readers = [consumer for consumer in self.all.values() if topic in consumer.application.input_topics]
+            is_unambiguous = len(readers) == len(self._groups[topic]) == 1
+            for consumer in readers:
+                own = consumer.application.group
+                if own == event["group"] or (not own and is_unambiguous):
+                    consumer.add_commit(event["t_us"], partition, offset)
+        self._update_sessions()
+
+    def _update_sessions(self) -> None:
+        """Assumes Kafka's default where the run cannot see the requests."""
+        for consumer in self.all.values():
+            sessions_us = [self.sessions_us.get(group, GROUP_SESSION_US) for group in sorted(self.groups_of(consumer))]
+            is_seen = not self.fetched.isdisjoint(consumer.application.input_topics) and not consumer.application.group
+            consumer.session_us = max(sessions_us, default=0 if is_seen else GROUP_SESSION_US)
+
+    def _exit(self, event: Event) -> None:
+        if event["workload"] in self.all:
+            self.all[event["workload"]].exited_copies += 1
+
+    def _restart(self, event: Event) -> None:
+        if event["workload"] in self.all:
+            self.all[event["workload"]].add_restart(event["t_us"])
+
+    def _stop(self, event: Event) -> None:
+        if (consumer := self.all.get(event["workload"])) is not None:
+            consumer.advance(event["t_us"])
+            consumer.stopped_us = event["t_us"]
 
 
-def _has_misprinted(application: Application, topic: str, partitions: Iterable[PartitionLedger]) -> bool:
-    printed = {value for name, value in application.processed if name == topic}
-    stored = {value for partition in partitions for value in partition.values_read()}
-    return is_misprinted(printed, stored, stored - printed)
+def _topic_of(partition: str) -> str:
+    topic, _, _ = partition.rpartition("-")
+    return topic
+
+
+def replay(history: History) -> tuple[Consumers, Logs]:
+    """Follows the consumers again, with the records of the final logs. Returns those logs too."""
+    numbers: set[bytes] = set()
+    consumers = Consumers(applications(history), numbers, step_us(history) / STEP_US)
+    logs: dict[str, dict[int, Log]] = {}
+    moments: list[tuple[int, Callable[[], None]]] = []
+    for step in history.operations():
+        if step["f"] == PRODUCE and "n" in step:
+            numbers.add(as_bytes(step["n"]))
+        elif step["f"] == CLIENT_CONSUME and step["type"] == OK and step["workload"] in consumers.all:
+            moments.append((step["t_us"], partial(consumers.add_step, step)))
+        elif step["f"] == TOPIC_READ and step["type"] == OK:
+            topic = step["topic"]
+            logs[topic] = load_logs(step)
+            moments += [(t_us, partial(consumers.add_blindness, t_us, topic)) for t_us in step.get("blind_us", ())]
+            for log in logs[topic].values():
+                seen = zip(log.seen_us, log.records, strict=False)  # older runs have no times
+                moments += [(t_us, partial(consumers.add_record, t_us, record)) for t_us, record in seen]
+    for event in history.of(*consumers.handlers):
+        moments.append((event["t_us"], partial(consumers.handlers[event["kind"]], event)))
+
+    read_us = 0
+    for t_us, add in sorted(moments, key=itemgetter(0)):
+        if t_us >= read_us + TICK_US:
+            consumers.advance(t_us)
+            read_us = t_us
+        add()
+    return consumers, logs

@@ -6,19 +6,25 @@ See docs/2-other-uses/service-workloads.md.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import re
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
 from kcontroller_chaos.analysis.clients.applications.logs import Log
 from kcontroller_chaos.analysis.clients.applications.matching import Mention
 from kcontroller_chaos.analysis.clients.applications.topic import Topic
-from kcontroller_chaos.analysis.clients.records.values import MAX_BYTES, LongValue, as_data, shorten
+from kcontroller_chaos.analysis.clients.records.values import MAX_BYTES, LongValue, as_data, as_text, shorten
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
 
 Logs = Mapping[str, Mapping[int, Log]]
 """By topic and partition."""
+_NUMBER = re.compile(rb"(?<!\d)(?<!\d\.)[1-9]\d{8}(?!\d)")
+"""What `{n}` gives. The nanoseconds of a timestamp have as many digits."""
+_NUMBERS = "numbers"
+"""Reads all those of a value, like an identity."""
+_NUMBER_HEADER = "{n}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,8 +35,10 @@ class Expectation:
     """
 
     topic: str
+    command: str = ""
     alternatives: Sequence[str] = ()
     source: str = ""
+    where: str = ""
     messages: Sequence[str | int] | None = None
     identity: str = "value"
     source_identity: str = ""
@@ -39,6 +47,8 @@ class Expectation:
     in_order: bool = False
     order_without_keys: bool = False
     final_values: bool = False
+    by_number: bool = False
+    """Whether a record stands for each number of `{n}` that it contains. This is not a key."""
 
     @property
     def outputs(self) -> list[str]:
@@ -55,10 +65,43 @@ class Expectation:
         own = self.source_identity if topic == self.source else self.alternative_identity
         return own or self.identity
 
+    def selects(self, record: ConsumedRecord) -> bool:
+        """Whether `where` lets this record of `source` pass."""
+        return not self.where or _read_identity(f"where:{self.where}", record) is not None
+
+    def identities(self, record: ConsumedRecord, numbers: Container[bytes]) -> list[bytes]:
+        """Returns the messages that a record of the `topics` stands for. `numbers` are those that were sent."""
+        if not self.by_number:
+            identity = _read_identity(self.identity_in(record.topic), record)
+            return [] if identity is None else [identity]
+        parts = [_read_identity(_NUMBERS, record), record.key, *(data for _, data in record.headers)]
+        found = _NUMBER.findall(b" ".join(filter(None, parts)))
+        return [number for number in dict.fromkeys(found) if number in numbers]
+
+    def split_by_number(self, logs: Logs, sent: Container[bytes]) -> tuple[Expectation, Logs]:
+        """Returns an equivalent entry and logs in which a record is one message, as the tests' checker needs.
+
+        An output without the number of an input is no message.
+        """
+
+        def split(records: Iterable[ConsumedRecord], numbers: Container[bytes]) -> list[ConsumedRecord]:
+            pairs = ((record, number) for record in records for number in self.identities(record, numbers))
+            return [replace(record, headers=((_NUMBER_HEADER, number),)) for record, number in pairs]
+
+        def split_log(log: Log, numbers: Container[bytes]) -> Log:
+            used = [*log.markers, *(record.offset for record in (*log.records, *log.aborted))]  # so they leave no gap
+            return replace(log, records=split(log.records, numbers), aborted=split(log.aborted, numbers), markers=used)
+
+        inputs = {number for record in records_of(logs[self.source]) for number in self.identities(record, sent)}
+        result = {}
+        for topic in self.topics:
+            result[topic] = {partition: split_log(log, inputs) for partition, log in logs[topic].items()}
+        return replace(self, identity=f"header:{_NUMBER_HEADER}", by_number=False), result
+
     def inputs(self, logs: Logs) -> dict[bytes, ConsumedRecord]:
         """Returns the first record of each message in `source`. Raises UsageError if a record has no identity."""
         first: dict[bytes, ConsumedRecord] = {}
-        for record in records_of(logs.get(self.source, {})):
+        for record in filter(self.selects, records_of(logs.get(self.source, {}))):
             identity = identify(self.identity_in(self.source), record)
             if identity is not None:
                 first.setdefault(identity, record)
@@ -101,6 +144,8 @@ class Expectation:
         for record in records_of(logs.get(self.source, {})):
             identity = None
             if record.value is not None:
+                if not self.selects(record):
+                    continue
                 identity = identify(self.identity_in(self.source), record)
                 if self.alternatives and identity not in by_identity:
                     continue
@@ -143,7 +188,9 @@ def shorten_record(entries: Iterable[Expectation], record: ConsumedRecord) -> Co
     """
     value = record.value
     if value is not None and len(value) > MAX_BYTES:
-        names = [entry.identity_in(record.topic) for entry in entries if record.topic in entry.topics]
+        readers = [entry for entry in entries if record.topic in entry.topics]
+        names = [_NUMBERS if entry.by_number else entry.identity_in(record.topic) for entry in readers]
+        names += [f"where:{entry.where}" for entry in readers if entry.where and record.topic == entry.source]
         value = LongValue(shorten(value), {name: _read_identity(name, record) for name in names})
     headers = tuple((name, data and shorten(data)) for name, data in record.headers)
     return replace(record, key=record.key and shorten(record.key), value=value, headers=headers)
@@ -156,7 +203,11 @@ def _read_identity(identity: str, record: ConsumedRecord) -> bytes | None:
     elif kind == "key":
         found = record.key
     elif isinstance(record.value, LongValue):
-        found = record.value.identities.get(identity)
+        return record.value.identities.get(identity)
+    elif kind == _NUMBERS:
+        return b" ".join(_NUMBER.findall(record.value or b""))
+    elif kind == "where":
+        return b"" if re.search(name, as_text(record.value or b"")) else None
     elif kind == "json":
         found = _json_field(record.value, name)
     else:

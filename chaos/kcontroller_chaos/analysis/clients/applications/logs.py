@@ -23,6 +23,8 @@ class Log:
     """The offsets of the markers that end transactions."""
     created_zxid: int = 0
     """Tells the topic from an earlier one with the same name."""
+    seen_us: list[int] = field(default_factory=list)
+    """In a campaign, when the run first saw each of the `records`."""
 
     def first_gap(self, from_offset: int) -> int | None:
         """Returns the first offset from `from_offset` on that has neither a record nor a marker."""

@@ -21,6 +21,7 @@ def dump_logs(logs: Mapping[int, Log]) -> list[dict[str, Any]]:
             "aborted": [_row(record) for record in log.aborted],
             "markers": log.markers,
             "doubt": log.doubt,
+            "seen_us": log.seen_us,
         }
         for partition, log in logs.items()
     ]
@@ -38,6 +39,7 @@ def _log(topic: str, stored: Mapping[str, Any]) -> Log:
         aborted=[_record(topic, stored["partition"], row) for row in stored["aborted"]],
         markers=stored["markers"],
         doubt=stored["doubt"],
+        seen_us=stored.get("seen_us", []),
     )
 
 

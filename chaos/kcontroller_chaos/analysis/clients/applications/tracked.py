@@ -15,9 +15,9 @@ from typing import NamedTuple
 from kcontroller_chaos.analysis.clients.applications.losses import Losses
 from kcontroller_chaos.analysis.clients.applications.matching import UNKNOWN, Mention, match
 from kcontroller_chaos.analysis.clients.applications.messages import Message, Messages, Processing
-from kcontroller_chaos.analysis.clients.applications.progress import Progress
 from kcontroller_chaos.analysis.clients.applications.removals import ANYWHERE, Removals
 from kcontroller_chaos.analysis.clients.applications.sinks import Sink
+from kcontroller_chaos.analysis.clients.applications.skips import Trail
 from kcontroller_chaos.analysis.clients.applications.topic import Sent, Topic
 from kcontroller_chaos.analysis.clients.records.terms import (
     UNEXPLAINED,
@@ -60,8 +60,6 @@ class Finding(NamedTuple):
     absent: Hashable = None
     """The identity of the message that did not arrive in its topic or at `consumer`, if that is the finding."""
     consumer: str = ""
-    is_behind: bool = False
-    """Whether that consumer has not reached the message, rather than skipped it."""
     is_acknowledged: bool = False
     """Whether the finding is about an acknowledged record that the log lacks."""
 
@@ -497,7 +495,7 @@ class TopicCheck:
         for t_us, _, record in processed:
             if record is not None:
                 steps[record.partition].append((t_us, record.offset))
-        progress = {number: Progress(steps[number]) for number in sorted(self._topic.logs)}
+        trails = {number: Trail(steps[number]) for number in sorted(self._topic.logs)}
         for message in self._messages.missing(name):
             if not message.copies:
                 if not message.must_arrive:  # otherwise `_check_absent` reports it
@@ -506,14 +504,14 @@ class TopicCheck:
                 continue
             record = message.copies[0]
             what = f"the log has {_name(message)} {self._place(record)}, but consumer {name!r} never processed it"
-            skip = progress[record.partition].skip_of(record.offset)
+            skip = trails[record.partition].skip_of(record.offset)
             if skip is not None:
                 how = skip.describe(self._history, self._since_us)
                 finding = Finding(NOTHING_LOST, f"skipped by {name!r}", f"{what}: {how}")
             else:
                 faults = self._during(min((sent.sent_us for sent in message.sends), default=0), FOREVER)
                 why = f"it has not got that far, {faults}; if it is only slow, increase `catch_up_s`"
-                finding = Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}", is_behind=True)
+                finding = Finding(NOTHING_LOST, f"not reached by {name!r}", f"{what}: {why}")
             yield finding._replace(absent=message.identity, consumer=name)
         if self._topic.identity is not None and name not in self._topic.expected_by:
             yield from self._unread(NOTHING_LOST)

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -14,12 +13,14 @@ from kcontroller_chaos.history.operations import (
     COMMAND,
     EXPECT,
     INVOKE,
-    OK,
+    PRODUCE,
     Operation,
 )
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import NodeRefusedRequest, WorkloadStarted
+from pytest_kcontroller.utils.text import printable
 
+MAX_COMMAND_CHARS = 80
 _KAFKA_FLAG = "--backend kafka"
 
 
@@ -29,13 +30,12 @@ class Application:
 
     consumes: tuple[str, ...]
     expect: Sequence[Mapping[str, Any]] = ()
-    has_ready: bool = False
+    """An entry with a `command` has the name of its sink as its `topic`. `by_number` is added where it applies."""
+    command: str = ""
+    group: str = ""
     copies: int = 1
     catch_up_s: float = 30
-    processed: defaultdict[tuple[str, str | None], list[int]] = field(default_factory=lambda: defaultdict(list))
-    """When it processed each topic and value."""
-    catch_up: list[Operation] = field(default_factory=list)
-    """The steps of the wait for it, after the other workloads had stopped."""
+    started_us: int = 0
     announces: dict[str, bool] = field(default_factory=dict)
     """For each topic that it produced to, whether it printed an `invoke` for every record."""
     has_other_steps: bool = False
@@ -53,16 +53,14 @@ class Application:
     def outputs(self) -> list[str]:
         return [topic for entry in self.expect for topic in (entry["topic"], *entry.get("alternatives", ()))]
 
+    def describe(self, workload: str) -> str:
+        return f"{workload} (`{printable(self.command, MAX_COMMAND_CHARS)}`)" if self.command else workload
+
     def add(self, step: Operation) -> None:
         if step["f"] == CLIENT_PRODUCE:
             if step["type"] == INVOKE:
                 self.announces[step["topic"]] = self.announces.get(step["topic"], True) and not step.get("implied")
-        elif step["f"] == CLIENT_CONSUME:
-            if step["type"] == OK:
-                self.processed[step["topic"], step.get("value")].append(step["t_us"])
-        elif step["f"] == CATCH_UP:
-            self.catch_up.append(step)
-        elif step["f"] != EXPECT:
+        elif step["f"] not in (CLIENT_CONSUME, CATCH_UP, EXPECT):
             self.has_other_steps = True
 
     def may_have_written(self, topic: str) -> bool:
@@ -85,15 +83,41 @@ def missing_feature(history: History, *, has_consumed: bool = False) -> str:
 
 def applications(history: History) -> dict[str, Application]:
     """Returns an entry without steps for each `command` workload."""
+    started = history.of(WorkloadStarted)
     commands = {}
-    for event in history.of(WorkloadStarted):
+    for event in started:
         if event["name"] == COMMAND:
+            name = event["workload"]
             arguments = event["arguments"]
-            commands[event["workload"]] = Application(
-                tuple(arguments.get("consumes", ())),
-                arguments.get("expect", ()),
-                bool(arguments.get("ready")),
-                arguments.get("processes", 1),
-                arguments.get("catch_up_s", 30),
+            entries = enumerate(arguments.get("expect", ()))
+            commands[name] = Application(
+                consumes=tuple(arguments.get("consumes", ())),
+                expect=[{"topic": f"{name}-sink-{index}", **entry} for index, entry in entries],
+                command=arguments.get("command", ""),
+                group=arguments.get("group", ""),
+                copies=arguments.get("processes", 1),
+                catch_up_s=arguments.get("catch_up_s", 30),
+                started_us=event["t_us"],
             )
+    for entry in _entries_with_numbers(commands, started):
+        entry["by_number"] = True
     return commands
+
+
+def _entries_with_numbers(commands: Mapping[str, Application], started: Iterable[Event]) -> list[Any]:
+    """Returns the entries without an identity whose source gets `{n}`: from `produce`, or through such an entry."""
+    entries = [entry for command in commands.values() for entry in command.expect if "source" in entry]
+    outputs = {topic for command in commands.values() for topic in command.outputs}
+    topics = []
+    for arguments in (event["arguments"] for event in started if event["name"] == PRODUCE):
+        if "{n}" in arguments.get("value", "") or "{n}" in arguments.get("key", ""):
+            by_default = [entry["source"] for entry in entries if entry["source"] not in outputs]
+            topics += [arguments["topic"]] if arguments["topic"] else by_default
+
+    found = []
+    for topic in topics:  # the list grows
+        for entry in entries:
+            if entry["source"] == topic and entry not in found and not any(key.endswith("identity") for key in entry):
+                found.append(entry)
+                topics += [entry["topic"], *entry.get("alternatives", ())]
+    return found

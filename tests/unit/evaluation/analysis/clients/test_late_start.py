@@ -1,8 +1,8 @@
 """The note on a `command` client that may have started after the last fault."""
 
 import pytest
-
 from kcontroller_chaos.analysis.clients.applications.late_start import late_start_notes
+
 from kcontroller_chaos.analysis.clients.records.commands import Application
 from tests.tools.histories.record_runs import Run
 

@@ -1,0 +1,167 @@
+"""Waits for a campaign's consumers: before the faults, before each restart, and at the end."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from kcontroller_chaos.analysis.clients.applications.alternatives import route
+from kcontroller_chaos.analysis.clients.applications.expectation import Expectation
+from kcontroller_chaos.analysis.clients.applications.messages import Messages
+from kcontroller_chaos.analysis.clients.applications.progress import Progress
+from kcontroller_chaos.analysis.clients.records.commands import missing_feature
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
+from kcontroller_chaos.campaign.specs import WorkloadSpec
+from kcontroller_chaos.feed import Feed
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.runner.watch import POLL_US, Watch
+from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.workloads.process import OperationRecorder
+from kcontroller_chaos.workloads.produce import Produce
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.history import NodeRefusedRequest
+from pytest_kcontroller.runtime.ports import Clock
+
+FIRST_PROGRESS_S = 300
+"""The time for the first progress of a consumer that has fetched its input: Kafka's `max.poll.interval.ms`."""
+INPUT_S = 120
+"""The time for the built-in producers to reach each partition again: Java's `delivery.timeout.ms`."""
+BLIND_S = 90
+"""What a consumer gets beyond its patience while its topics cannot be read. Kafka aborts a transaction after 70 s."""
+READ_LAG_US = 1_000_000
+"""The run may see a record this much later than it was written."""
+MARGIN_US = 2_000_000
+"""How long the run goes on after a stall, so that the evaluation finds it too."""
+EXPECTED_POLL_US = 500_000
+
+
+class ConsumerWaits:
+    """No wait lasts beyond `deadline_us`, which leaves the time to end the run."""
+
+    def __init__(
+        self,
+        watch: Watch,
+        feed: Feed,
+        clock: Clock,
+        recorder: OperationRecorder,
+        specs: Sequence[WorkloadSpec],
+        deadline_us: int,
+    ) -> None:
+        self._watch = watch
+        self._consumers = watch.consumers
+        self._feed = feed
+        self._clock = clock
+        self._recorder = recorder
+        self._specs = specs
+        self._commands = {spec.id: spec.workload for spec in specs if isinstance(spec.workload, Command)}
+        self._deadline_us = deadline_us
+
+    async def _until(self, is_over: Callable[[], bool], limit_s: float = FOREVER, poll_us: int = POLL_US) -> None:
+        until_us = min(self._deadline_us, self._clock.now_us() + scaled(limit_s) * 1e6)
+        while not is_over() and self._clock.now_us() < until_us:
+            await self._clock.sleep_us(poll_us)
+
+    async def wait_for_start(self, is_running: Callable[[str], bool]) -> None:
+        began_us = self._clock.now_us()
+
+        def is_starting(name: str) -> bool:
+            command = self._commands[name]
+            consumer = self._consumers.all.get(name)
+            has_started = self._watch.has_output(name) if consumer is None else consumer.first_us is not None
+            if has_started or not command.catches_up or not is_running(name):
+                return False
+            return self._clock.now_us() < began_us + scaled(self._start_s(command, consumer)) * 1e6
+
+        await self._until(lambda: not any(map(is_starting, self._commands)))
+
+    def _start_s(self, command: Command, consumer: Progress | None) -> float:
+        """A consumer that has fetched gets long, unless it writes something that matches no input."""
+        if consumer is not None and not self._consumers.fetched.isdisjoint(consumer.application.input_topics):
+            channels = consumer.channels
+            if any(channel.places for channel in channels) and not any(channel.outputs for channel in channels):
+                return max(FIRST_PROGRESS_S, command.ready_s + command.catch_up_s)
+        elif missing_feature(build_history(self._feed.of(NodeRefusedRequest.kind))):
+            return command.catch_up_s
+        return command.ready_s + command.catch_up_s
+
+    async def wait_before_restart(self, name: str) -> None:
+        """Waits until the consumer has worked in each partition since the last healing, or has stalled."""
+        consumer = self._consumers.all[name]
+        faults = self._consumers.faults
+
+        def is_over() -> bool:
+            if faults.healed_us is None or self._has_verdict(consumer):
+                return True
+            return not faults.active and consumer.has_worked_since(faults.healed_us + READ_LAG_US, self._clock.now_us())
+
+        self._watch.update()
+        await self._until(is_over)
+
+    def _has_verdict(self, consumer: Progress) -> bool:
+        """Whether more time cannot change it."""
+        now_us = self._clock.now_us()
+        if consumer.first_us is None or consumer.has_exited or now_us > consumer.stalled_us + MARGIN_US:
+            return True
+        lag_us = now_us - max(consumer.last_us, self._consumers.faults.healed_us or 0)
+        may_be_blind = not consumer.is_done and not self._consumers.faults.active
+        return may_be_blind and self._is_blind(consumer) and lag_us > consumer.patience_us + scaled(BLIND_S) * 1e6
+
+    def _is_blind(self, consumer: Progress) -> bool:
+        topics = [*sorted(consumer.application.input_topics), *consumer.application.outputs]
+        times_us = [t_us for topic in topics for t_us in self._watch.followers[topic].blind_us[-1:]]
+        return max(times_us, default=0) > self._clock.now_us() - AFTER_HEALING_US
+
+    async def wait_for_input(self, healed_us: int) -> None:
+        """Lets the input go on after the last healing, until each partition has a record from after it."""
+        inputs = {topic for consumer in self._consumers.all.values() for topic in consumer.application.input_topics}
+        if not inputs or self._consumers.faults.healed_us is None:
+            return
+        producers = [
+            spec for spec in self._specs if isinstance(spec.workload, Produce) and str(spec.workload.acks) != "0"
+        ]
+        partitions = [tp for spec in producers for tp in spec.partitions if tp.topic in inputs]
+
+        def is_over() -> bool:
+            if all(map(self._has_verdict, self._consumers.all.values())):
+                return True
+            is_written = all(self._recorder.acknowledged_us.get(tp, 0) > healed_us for tp in partitions)
+            return is_written and self._clock.now_us() >= healed_us + AFTER_HEALING_US
+
+        await self._until(is_over, INPUT_S)
+
+    async def wait_at_end(self, is_running: Callable[[str], bool]) -> None:
+        """Call it once the input has stopped."""
+        stopped_us = self._clock.now_us()
+        consumers = self._consumers.all.values()
+        inputs = sorted({topic for consumer in consumers for topic in consumer.application.input_topics})
+
+        def are_settled() -> bool:
+            return all(consumer.is_done or self._has_verdict(consumer) for consumer in consumers)
+
+        await self._until(lambda: self._watch.has_read_since(stopped_us, inputs), BLIND_S)
+        await self._until(are_settled)
+
+        running = [name for name, command in self._commands.items() if command.catches_up and is_running(name)]
+        entries = [(name, entry) for name in running for entry in self._watch.entries[name]]
+        declared = [(name, entry) for name, entry in entries if not entry.source or entry.final_values]
+        session_s = max(self._consumers.sessions_us.values(), default=0) / 1e6
+        limit_s = max((self._commands[name].catch_up_s + session_s for name, _ in declared), default=0)
+
+        def have_arrived() -> bool:
+            return not any(is_running(name) and self._is_awaited(entry) for name, entry in declared)
+
+        await self._until(have_arrived, limit_s, EXPECTED_POLL_US)
+        await self._until(are_settled)  # those messages may be another consumer's input
+
+    def _is_awaited(self, entry: Expectation) -> bool:
+        logs = self._watch.logs
+        if entry.by_number:
+            entry, logs = entry.split_by_number(logs, self._consumers.numbers)
+        try:
+            topics = route(entry.as_topics(logs, self._recorder.expected[entry.topic], lambda _: {}))
+            if entry.source:
+                return any(any(Messages(topic).wrong_final_values()) for topic in topics)
+            return any(Messages(topic).awaited for topic in topics)
+        except UsageError:  # the evaluation reports the record without an identity
+            return False
