@@ -17,7 +17,7 @@ from kcontroller_chaos.history.typed import WorkloadCrashedLine
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import RunEnded, WorkloadCrashed, WorkloadExited
 
-_RESTART_HINT = "if a supervisor restarts it in production, run it as sh -c 'until COMMAND; do sleep 1; done'"
+_RESTART_HINT = "if a supervisor restarts it in production, set `respawn = true`"
 
 
 class ApplicationsStayUp(Invariant):

@@ -108,7 +108,7 @@ class WorkloadRunner:
         )
 
     def _add_copy(self, command: Command, process: Process) -> Copy:
-        copy = Copy(process._ready)
+        copy = Copy(process._ready, record=self._record)
         if self._applications is not None:
             self._applications.add(process.workload, command, copy)
             copy.restarts_after = partial(self._restarts_after, self._applications, process, copy)
