@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
@@ -12,7 +12,6 @@ from kcontroller_chaos.analysis.clients.records.values import as_short_text
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.injection import KeyProblem
-from kcontroller_chaos.workloads._contents import Content
 from kcontroller_chaos.workloads.process import Invocation, Process
 from kcontroller_chaos.workloads.workload import Workload
 from pytest_kcontroller.cluster.capabilities import BROKERS
@@ -70,13 +69,15 @@ def up_to(draw: Random, most: int) -> int:
     return 1 if most == 1 else min(most, int((most + 1) ** draw.random()))
 
 
-def invoke_batch(on: Process, partition: TopicPartition, batch: Iterable[Content], **fields: Any) -> list[Invocation]:
-    """Starts one `produce` operation per record."""
+def invoke_batch(
+    on: Process, partition: TopicPartition, values: Sequence[str], numbers: Sequence[int] = (), **fields: Any
+) -> list[Invocation]:
+    """Starts one `produce` operation per record. `numbers` has the `{n}` of each, if they have one."""
     where = {"topic": partition.topic, "partition": partition.partition}
     operations = []
-    for index, content in enumerate(batch):
-        value = as_short_text(content.value.encode())
-        number = {} if content.n is None else {"n": content.n}
+    for index, text in enumerate(values):
+        value = as_short_text(text.encode())
+        number = {"n": numbers[index]} if numbers else {}
         position = {"batch_index": index} if index else {}
         operations.append(on.invoke(PRODUCE, **where, value=value, **number, **fields, **position))
     return operations

@@ -92,8 +92,12 @@ class Produce(RecordWorkload):
             while await on.tick(self.rate):
                 for _ in range(up_to(on.rng, self.burst)):
                     batch = list(islice(unsent, up_to(on.rng, self.batch)))
-                    operations = invoke_batch(on, partition, batch, acks=self._acks, idempotent=self.idempotent)
-                    data = [content.value.encode() for content in batch]
+                    texts = [content.value for content in batch]
+                    numbers = [content.n for content in batch if content.n is not None]
+                    operations = invoke_batch(
+                        on, partition, texts, numbers, acks=self._acks, idempotent=self.idempotent
+                    )
+                    data = [text.encode() for text in texts]
                     keys = [content.key.encode() for content in batch] if self.key else None
                     send = partial(
                         producer.send,

@@ -49,6 +49,7 @@ def _cluster_values(cluster: RealCluster) -> dict[str, object]:
     settings = cluster.security.client_config(bootstrap, "confluent-kafka")
     values |= {name: settings[setting] for name, setting in CREDENTIALS.items() if setting in settings}
     values["nodes"] = ",".join(f"{node}={links.client_address(node)}" for node in cluster.nodes)
-    for port in () if program is None else program.ports:
+    ports = () if program is None else program.ports
+    for port in ports:
         values[f"nodes:{port}"] = ",".join(f"{node}={links.port_address(node, port)}" for node in cluster.nodes)
     return values

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import TypeVar
 
 from kcontroller_chaos.history.operations import FAIL, OK, PROBE
-from kcontroller_chaos.workloads._contents import Content
 from kcontroller_chaos.workloads._records import complete_batch, invoke_batch
 from kcontroller_chaos.workloads.probe import reads
 from kcontroller_chaos.workloads.probe.view import View, by_topic
@@ -103,9 +102,7 @@ class Sender:
         topics = [TopicProduceData(name=name, partition_data=partitions) for name, partitions in entries]
         request = ProduceRequest(acks=acks, timeout_ms=timeout_ms, topic_data=topics)
         operations = {
-            tp: invoke_batch(
-                self._on, tp, map(Content, batch.values), acks=acks, idempotent=batch.sequence is not None, probe=True
-            )
+            tp: invoke_batch(self._on, tp, batch.values, acks=acks, idempotent=batch.sequence is not None, probe=True)
             for tp, batch in batches.items()
             if tp in self._view.own and batch.outcome != OK
         }

@@ -17,7 +17,6 @@ from typing import NoReturn
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import PROBE
-from kcontroller_chaos.workloads._contents import Content
 from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload, complete_batch, invoke_batch
 from kcontroller_chaos.workloads.probe import reads
 from kcontroller_chaos.workloads.probe.sender import Sender
@@ -84,7 +83,7 @@ class Probe(RecordWorkload):
 async def _write_one(on: Process, client: Client, tp: TopicPartition) -> None:
     """Without any acknowledged record, the record invariants would be `unknown`."""
     value = f"{on.workload}/{on.number}/last"
-    operations = invoke_batch(on, tp, [Content(value)], acks=1, idempotent=False, probe=True)
+    operations = invoke_batch(on, tp, [value], acks=1, idempotent=False, probe=True)
     data = [value.encode()]
     producer = Producer(client, acks=1)
     sent = await producer.send(tp, data, data, timestamp_ms=on.clock.wall_ms(), timeout_s=scaled(LAST_WRITE_S))

@@ -161,7 +161,7 @@ expect = [{topic = "orders", messages = ["a"]}]
 """
 
 
-@pytest.mark.kafka
+@pytest.mark.jvm
 @pytest.mark.exhaustive
 def test_a_command_logs_in_with_the_placeholders(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -166,7 +166,7 @@ def test_lost_writes_are_unknown_without_a_final_read():
 
 def test_a_limit_for_a_service_is_rejected_without_one():
     with pytest.raises(UsageError, match=r"without \[system\] cannot measure"):
-        RunSpec(campaign='[campaign]\nname = "c"\nduration_s = 5\n[thresholds]\nmax_respawns = 0\n').check()
+        RunSpec(campaign='[campaign]\nname = "c"\nduration_s = 5\n[thresholds]\nmax_failover_ms = 0\n').check()
 
 
 @needs_linux("a user's service")
