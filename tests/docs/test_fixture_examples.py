@@ -137,7 +137,7 @@ def test_the_kafka_guides_campaign_finds_the_early_commit(docs_project):
     arguments = ["campaign", "run", "shipping.toml", "--backend", "kafka", "--seeds", "1"]
     ran = project.kcontroller(*arguments)
     assert ran.returncode == 1, ran.stdout + ran.stderr
-    assert re.search(r"never processed it: .*kill on workload:command-0", " ".join(ran.stdout.split())), ran.stdout
+    assert re.search(r"lost \d+ message.*kill on workload:command-0", " ".join(ran.stdout.split())), ran.stdout
 
     ship_before_commit(project.path / "shipping.py")
     ran = project.kcontroller(*arguments)
