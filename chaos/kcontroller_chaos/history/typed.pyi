@@ -637,6 +637,13 @@ class TrafficAssignedLine(Line):
     member: ReadOnly[str]
     partitions: ReadOnly[list[str]]
 
+class TrafficAwaitedLine(Line):
+    kind: ReadOnly[Literal["traffic.awaited"]]
+    workloads: ReadOnly[list[str]]
+    written: ReadOnly[list[str]]
+    healed_us: ReadOnly[int]
+    since_us: ReadOnly[int]
+
 class TrafficCommittedLine(Line):
     kind: ReadOnly[Literal["traffic.committed"]]
     group: ReadOnly[str]
@@ -1035,6 +1042,8 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.TopicDeletionComplete], /) -> tuple[TopicDeletionCompleteLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.TrafficAssigned], /) -> tuple[TrafficAssignedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.TrafficAwaited], /) -> tuple[TrafficAwaitedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.TrafficCommitted], /) -> tuple[TrafficCommittedLine, ...]: ...
     @overload

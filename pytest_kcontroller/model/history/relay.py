@@ -67,6 +67,20 @@ class TrafficProduced(TrafficEvent):
 
 
 @event
+class TrafficAwaited(HistoryEvent):
+    """The engine's wait for a producer has ended. It has followed the `traffic.produced` events of these topics."""
+
+    kind = "traffic.awaited"
+    writer = Writer.ENGINE
+    rank = Rank.HIDDEN
+    text = "the wait for an acknowledgement in {written} ends"
+    workloads: Annotated[list[str], About("the ids of the commands that may be the producer")]
+    written: Annotated[list[str], About("the topics that the producer writes to")]
+    healed_us: Annotated[int, About("when the last fault had healed", unit="microseconds")]
+    since_us: Annotated[int, About("when the wait began", unit="microseconds")]
+
+
+@event
 class TrafficFetchBegan(TrafficEvent):
     """A connection fetched from partitions for the first time. Built-in nodes record this too."""
 

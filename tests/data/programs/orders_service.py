@@ -10,6 +10,7 @@ fragile    raises when it loses its broker
 quitter    exits with status 0 when it loses its broker
 impatient  exits with status 0 once a send has timed out, after 2 s
 broken     sends only oversized orders once it has lost its broker
+lopsided   writes to two partitions in turn; once it has lost its broker, the orders for the second are too long for the topic
 """
 
 import base64
@@ -37,11 +38,11 @@ def say(outcome, f, topic, value, **fields):
     print(json.dumps(step | fields), flush=True)
 
 
-def send(value, padding=b""):
+def send(value, padding=b"", partition=-1):
     if mode != "impatient":  # it prints only acknowledgements
         say("invoke", "produce", "orders", value)
     try:
-        producer.produce("orders", value + padding, key=value, on_delivery=report)
+        producer.produce("orders", value + padding, key=value, partition=partition, on_delivery=report)
     except KafkaException as error:
         say("fail", "produce", "orders", value, error=str(error))
 
@@ -50,7 +51,8 @@ def report(error, message):
     if error and mode == "impatient":
         timeouts.append(error)
         return
-    say("info" if error else "ok", "produce", "orders", message.value())
+    place = {"partition": message.partition()} if mode == "lopsided" else {}
+    say("info" if error else "ok", "produce", "orders", message.value(), **place)
 
 
 def write():
@@ -61,8 +63,11 @@ def write():
         if errors and mode == "quitter":
             sys.exit(0)
         padding = bytes(2_000_000 if errors and mode == "broken" else 0)
+        partition = count % 2 if mode == "lopsided" else -1
+        if errors and partition == 1:
+            padding = bytes(20_000)
         for _ in range(BURST):
-            send(b"\0\xff" + uuid.uuid4().bytes, padding)
+            send(b"\0\xff" + uuid.uuid4().bytes, padding, partition)
             count += 1
         next_s = time.monotonic() + PAUSE_S
         while not signals and time.monotonic() < next_s:

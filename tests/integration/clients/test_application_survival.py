@@ -11,6 +11,7 @@ import pytest
 
 from kcontroller_chaos.campaign.file import parse_campaign
 from kcontroller_chaos.evaluation.verdict import evaluate_run
+from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.runner.run import Options, run_once
 from kcontroller_chaos.search import StoredRun
 from kcontroller_chaos.search import run as run_all
@@ -38,9 +39,11 @@ def service(mode):
     return f"{{python}} {SERVICE} {{bootstrap}} {mode}"
 
 
-def run(out, command, keys=READY, faults=RESTART, campaign=CAMPAIGN):
+def run(out, command, keys=READY, faults=RESTART, campaign=CAMPAIGN, backend="process"):
     text = f'{campaign}{faults}[[workload]]\nkind = "command"\ncommand = {json.dumps(command)}\n{keys}'
-    return asyncio.run(run_once(parse_campaign(text.encode(), Path("orders.toml")), 1, Options(out=out)))
+    return asyncio.run(
+        run_once(parse_campaign(text.encode(), Path("orders.toml")), 1, Options(out=out, backend=backend))
+    )
 
 
 def not_held(result):
@@ -136,3 +139,53 @@ def test_a_healthy_partition_does_not_show_that_a_job_finished(tmp_path, mode, v
     assert result.verdict == verdict, result.error or result.details["parts"]
     if verdict == "unknown":
         assert "no acknowledgement in orders-1 since" in not_held(result)["producers-recover"]["seen"]
+
+
+def silent(mode):
+    return f"sh -c 'exec {service(mode)} >/dev/null'"
+
+
+def first_us(result, kind):
+    return read_history(result.path / "history").of(kind)[0]["t_us"]
+
+
+def test_the_faults_wait_for_a_slow_producer_and_not_for_its_database(tmp_path):
+    database = '[[workload]]\nkind = "command"\ncommand = "sleep 600"\nready_s = 600\ncatch_up_s = 600\n'
+
+    result = run(tmp_path, f"sh -c 'sleep 2; exec {service('steady')}'", database)
+
+    assert result.verdict == "held", result.error or result.details["parts"]
+    steps = read_history(result.path / "history").operations()
+    assert next(step["t_us"] for step in steps if step["type"] == "ok") < first_us(result, "fault.asked")
+
+
+@pytest.mark.exhaustive
+def test_the_faults_wait_for_the_first_record_of_a_silent_producer(tmp_path):
+    result = run(tmp_path, f"sh -c 'sleep 2; exec {service('steady')} >/dev/null'", "ready_s = 600")
+
+    assert first_us(result, "fault.asked") - first_us(result, "workload.started") > 2_000_000
+
+
+SHORT_RECORDS = """
+campaign = {name = "orders", duration_s = 1}
+cluster = {nodes = 1, session_timeout_ms = 15000, config = {"message.max.bytes" = 10000}}
+topics = [{name = "orders", replicas = [[0], [0]]}]
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("backend", "command", "verdict"),
+    [
+        ("process", service("lopsided"), "violated"),
+        ("kafka", silent("lopsided"), "violated"),
+        ("kafka", silent("steady"), "held"),
+    ],
+    ids=["steps", "relay", "relay, correct"],
+)
+def test_a_producer_must_work_again_in_each_partition(tmp_path, backend, command, verdict):
+    result = run(tmp_path, command, "catch_up_s = 8", campaign=SHORT_RECORDS, backend=backend)
+
+    [entry] = [entry for entry in result.details["invariants"] if entry["name"] == "producers-recover"]
+    assert entry["verdict"] == verdict, result.error or entry
+    assert ("failed in orders-1" in entry["seen"]) == (verdict == "violated")

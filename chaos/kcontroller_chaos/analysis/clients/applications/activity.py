@@ -1,14 +1,15 @@
-"""What one copy of a `command` has shown of its work. The wait for producers and its verdict both use these rules."""
+"""What a producer has shown of its work: in the steps of one copy of a `command`, or in the relay's log."""
 
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.records.commands import applications
-from kcontroller_chaos.history.operations import CATCH_UP, CLIENT_PRODUCE, EXPECT, INVOKE, OK, STOPPED, Operation
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.operations import CATCH_UP, CLIENT_PRODUCE, EXPECT, INFO, INVOKE, OK, STOPPED, Operation
+from kcontroller_chaos.history.read import Event, History
 
 FIRST_SCHEMA = 21
 """Earlier runs record neither a client's crash nor the wait for producers."""
@@ -21,11 +22,21 @@ class Completion(NamedTuple):
     invoked_us: int | None
     """None if the client printed no invoke."""
     topic: str
-    error: str
+    partition: int | None
+    error: str = ""
+    is_unconfirmed: bool = False
+    """Whether it is an `info` without an error."""
+    count: int = 1
+    """The relay reports several sends at once."""
 
-    def shows_recovery(self, healed_us: int, since_us: int) -> bool:
-        """Whether it shows the client's state after healing. A send from before that can end long after it."""
-        return self.t_us > since_us and (self.invoked_us is None or self.invoked_us > healed_us)
+    @property
+    def place(self) -> str:
+        """Its partition, such as `orders-0`, or else its topic."""
+        return self.topic if self.partition is None else f"{self.topic}-{self.partition}"
+
+    def began_after(self, t_us: int) -> bool:
+        """False only if the invoke shows it. A send from before a healing can end long after it."""
+        return self.invoked_us is None or self.invoked_us > t_us
 
 
 @dataclass(slots=True)
@@ -36,6 +47,9 @@ class Activity:
     """The `f` of its `ok` steps."""
     failures: list[Completion] = field(default_factory=list)
     """The sends that ended in `fail` or `info`."""
+    topics: set[str] = field(default_factory=set)
+    """The topics of its completed sends."""
+    acknowledged_topics: set[str] = field(default_factory=set)
     _successes: defaultdict[str, list[Completion]] = field(default_factory=lambda: defaultdict(list))
 
     @property
@@ -46,6 +60,15 @@ class Activity:
     def has_worked(self) -> bool:
         """Whether an operation succeeded. Declaring a message is none."""
         return bool(self.succeeded - {EXPECT})
+
+    @property
+    def has_started(self) -> bool:
+        """Whether it has done what the faults wait for."""
+        return self.has_worked or bool(self.acknowledgements) or any(map(self.lacks_acks, self.failures[-1:]))
+
+    def lacks_acks(self, failure: Completion) -> bool:
+        """Whether the send may have had acks=0, for which a client always prints `info`."""
+        return failure.is_unconfirmed and failure.topic not in self.acknowledged_topics
 
     @property
     def acknowledgements(self) -> list[Completion]:
@@ -60,9 +83,30 @@ class Activity:
         if f not in (CLIENT_PRODUCE, EXPECT) or step.get("error") == STOPPED:
             return
         printed_us = None if step.get("implied") else invoked_us
-        completion = Completion(step["t_us"], printed_us, step["topic"], step.get("error", ""))
-        completions = self._successes[f] if step["type"] == OK else self.failures
-        completions.append(completion)
+        error = step.get("error", "")
+        is_unconfirmed = step["type"] == INFO and not error
+        send = Completion(step["t_us"], printed_us, step["topic"], step.get("partition"), error, is_unconfirmed)
+        self.add_send(send, f, is_ok=step["type"] == OK)
+
+    def add_send(self, send: Completion, f: str, *, is_ok: bool) -> None:
+        self.topics.add(send.topic)
+        if is_ok:
+            self.acknowledged_topics.add(send.topic)
+            self._successes[f].append(send)
+        else:
+            self.failures.append(send)
+
+
+def relayed_activity(produced: Iterable[Event], topics: Collection[str] | None = None) -> Activity:
+    """Returns the sends in `traffic.produced` events. With acks=0, a send that reached the broker has succeeded."""
+    activity = Activity(printed={CLIENT_PRODUCE})
+    for event in produced:
+        for name, count in event["sent"].items():
+            topic, _, number = name.rpartition("-")
+            if topics is None or topic in topics:
+                send = Completion(event["t_us"], None, topic, int(number), count=count)
+                activity.add_send(send, CLIENT_PRODUCE, is_ok=name in event["acknowledged"] or event["acks"] == 0)
+    return activity
 
 
 def activities(history: History) -> dict[tuple[str, int], Activity]:

@@ -10,6 +10,7 @@ from kcontroller_chaos.analysis.clients.records.entries import (
     PartitionLedger,
     Produced,
 )
+from kcontroller_chaos.analysis.clients.records.relayed_acks import relayed_acks
 from kcontroller_chaos.analysis.clients.records.terms import (
     ACKS_BELOW_ALL,
     DELAYED_ISR_REQUEST,
@@ -27,7 +28,7 @@ from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model.cluster import TopicPartition
 
 _CAUSES = {
-    ACKS_BELOW_ALL: "with acks=1, a new leader need not have the record",
+    ACKS_BELOW_ALL: "a new leader need not have the record",
     UNCLEAN_ELECTION: "a broker outside the ISR became the leader",
     LAST_REPLICA_LOST_DATA: "the last in-sync replica lost its data and led again",
     RESTART_DURING_FAILOVER: "a broker lost its data during a controller failover, stayed in the ISR and led",
@@ -43,6 +44,7 @@ class Losses:
         self._topic = topic
         self._history = history
         self._since_us = since_us
+        self._relayed_acks = relayed_acks(history).get(topic.name)
 
         ledgers = {TopicPartition(topic.name, number): PartitionLedger() for number in sorted(topic.logs)}
         for number, sent in enumerate(topic.sent):
@@ -77,13 +79,14 @@ class Losses:
     def cause(self, sent: Sent) -> str:
         """Returns why the record may be lost, or `UNEXPLAINED`.
 
-        If the test does not report `acks`, a loss that only acks=1 explains suggests that setting.
+        If neither the test nor the relay knows `acks`, a loss that only acks=1 explains suggests that setting.
         """
         found = self.found_at(sent)
         produced = _produced(sent)
         leaderships = [self._causes.of(tp) for tp in self._topic.logs_of(sent)]
         replaced_in = None if found is None else found.leader_epoch
-        possible_acks = (ACKS_ALL, 1) if sent.acks is None else (sent.acks,)
+        known_acks = self._acks(sent)
+        possible_acks = (ACKS_ALL, 1) if known_acks is None else (known_acks,)
         for acks in possible_acks:
             produced.acks = acks
             for leaders in leaderships:
@@ -96,7 +99,14 @@ class Losses:
         return UNEXPLAINED
 
     def describe(self, sent: Sent, cause: str) -> str:
-        return f"cause: {cause} ({_CAUSES[cause]}); {self._faults(sent, cause)}"
+        why = _CAUSES[cause]
+        if cause == ACKS_BELOW_ALL:
+            acks = self._acks(sent)
+            why = f"if the producer has acks=1, {why}" if acks is None else f"with acks={acks}, {why}"
+        return f"cause: {cause} ({why}); {self._faults(sent, cause)}"
+
+    def _acks(self, sent: Sent) -> int | None:
+        return self._relayed_acks if sent.acks is None else sent.acks
 
     def _faults(self, sent: Sent, cause: str) -> str:
         """Names the first leader change that fits the cause, and the faults up to it."""

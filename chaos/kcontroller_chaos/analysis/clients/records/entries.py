@@ -50,6 +50,8 @@ class Sighting:
     """False for an acknowledgement with acks=1, which promises nothing about the followers."""
     is_explicit: bool = False
     """Whether a command printed both `acks` and the invoke, so that neither `committed` nor `sent_us` is assumed."""
+    known_acks: int | None = None
+    """The `acks` that a command printed, or that the relay saw."""
 
 
 class Read(NamedTuple):
@@ -86,6 +88,8 @@ class Produced:
     """When the send began that `acknowledgement` describes, if a command reported it."""
     is_explicit: bool = False
     """See `Sighting`. False after a second `ok`, which may have been paired with another send's invoke."""
+    known_acks: int | None = None
+    """See `Sighting`."""
     oks: list[tuple[Sighting, int | None]] = field(default_factory=list)
     """Each acknowledgement that a command reported, with its partition."""
     error: str | None = None
@@ -103,6 +107,7 @@ class Produced:
         if step["type"] == OK:
             self.outcome = OK
             self.acks = step.get("acks", ACKS_ALL if was_acknowledged else self.acks)
+            self.known_acks = step.get("acks", None if was_acknowledged else self.known_acks)
             self.t_us = step["t_us"]
             self.offset = step.get("offset", -1)
             self.resent_us = invoked_us
@@ -111,6 +116,7 @@ class Produced:
         elif not was_acknowledged:
             self.outcome = FAIL if self.failures >= self.invocations else INFO
             self.acks = step.get("acks", self.acks)
+            self.known_acks = step.get("acks", self.known_acks)
             self.t_us = step["t_us"]
 
     @property
@@ -136,6 +142,7 @@ class Produced:
             sent_us=self.resent_us or self.sent_us,
             committed=self.acks == ACKS_ALL,
             is_explicit=self.is_explicit,
+            known_acks=self.known_acks,
         )
 
 

@@ -29,6 +29,7 @@ from pytest_kcontroller.model.history import HealthChecked, WorkloadStarted
 from pytest_kcontroller.wire.errors import ErrorCode
 
 TOPIC_DELETED = "the topic's deletion had begun"
+_ACKS_HINT = '; if the producer has acks=1, add `"acks": 1` to its steps'
 UNACKNOWLEDGED = "no record was acknowledged"
 _UNRECORDED = "its records come from a client that is not recorded"
 _UNPRINTED = "a `command` may have written records without printing a `produce` invoke"
@@ -182,16 +183,15 @@ class FinalLogs:
             if cause != UNEXPLAINED:
                 continue
 
-            acks = produced.acks
-            if produced.by_command:
-                acks = ACKS_ALL if seen.committed else 1
+            acks = seen.known_acks if produced.by_command else produced.acks
             what = f"{_describe_ack(produced, seen.node, value, offset, acks)}, but the final log"
             witness = {"value": value, "t_us": seen.t_us, "node": seen.node, "leader_epoch": seen.leader_epoch}
             if is_lost:
                 if produced.anywhere:
                     what += " of every partition"
                 has = describe_record(found) if offset >= 0 else "lacks it"
-                self.survival.violate(tp, offset, f"{what} {has}{_forbidden(leaders, seen)}", acks=acks, **witness)
+                hint = _forbidden(leaders, seen) or (_ACKS_HINT if acks is None else "")
+                self.survival.violate(tp, offset, f"{what} {has}{hint}", acks=acks, **witness)
             else:
                 self.values.violate(tp, offset, f"{what} has it at offset {offsets[value]}", **witness)
 
@@ -376,14 +376,17 @@ def _explain(ack: Sighting, partition: int | None, topic_leaders: dict[int, Lead
     return UNEXPLAINED
 
 
-def _describe_ack(produced: Produced, node: int | None, value: str, offset: int, acks: int) -> str:
+def _describe_ack(produced: Produced, node: int | None, value: str, offset: int, acks: int | None) -> str:
     """Only the client knows whether a broker really acknowledged a command's record."""
     broker = "a broker" if node is None else f"broker {node}"
     if produced.by_command:
         broker = f"the client reported that {broker}"
     place = f" at offset {offset}" if offset >= 0 else ""
+    what = f"{broker} acknowledged {quote_value(value)}{place}"
+    if acks is None:
+        return what
     setting = "all" if acks == ACKS_ALL else acks
-    return f"{broker} acknowledged {quote_value(value)}{place} with acks={setting}"
+    return f"{what} (the producer has acks={setting})" if produced.by_command else f"{what} with acks={setting}"
 
 
 def _forbidden(leaders: Leadership, seen: Sighting) -> str:

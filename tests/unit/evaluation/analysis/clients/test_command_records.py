@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.tools.histories.cluster_zxids import engine
 from tests.tools.histories.record_runs import DUPLICATES, ORDER, ORIGIN, REPLICAS, SURVIVE, Application, Run, log
 
 PROCESSED = "consumers-process-records"
@@ -277,3 +278,29 @@ def test_only_the_committed_records_of_a_command_count(
     assert SURVIVE in run.having(verdict)
     assert set(run.having("violated", max_records_duplicated=0)) <= {SURVIVE}
     assert verdict != "held" or not run.having("unknown")
+
+
+def with_relayed_acks(*settings: int) -> Application:
+    run = Application()
+    for acks in settings:
+        run.events.append(
+            engine("traffic.produced", t_us=1, client_id="shop", acks=acks, sent={"t-0": 1}, acknowledged={})
+        )
+    run.send("b", partition=0)
+    return run
+
+
+@pytest.mark.parametrize(
+    ("settings", "cause"), [([1], "acks-below-all"), ([-1], "unexplained"), ([1, -1], "unexplained")]
+)
+def test_the_relay_knows_the_acks_that_a_client_did_not_print(settings: list[int], cause: str) -> None:
+    run = with_relayed_acks(*settings)
+    run.state(2, [2, 3])
+    assert run.end(*log("a")).lost() == {cause: 1}
+
+
+@pytest.mark.parametrize("settings", [[-1], [], [1, -1]])
+def test_a_loss_states_acks_only_if_they_are_known(settings: list[int]) -> None:
+    seen = with_relayed_acks(*settings).end(*log("a")).having("violated")[SURVIVE]["seen"]
+    assert ("acks=all" in seen) == (settings == [-1])
+    assert ("if the producer has acks=1" in seen) == (settings != [-1])

@@ -71,7 +71,7 @@ def test_witness_is_the_acknowledgement_that_nothing_explains():
     run.send("b", partition=0, offset=2, acks=1)
     run.state(2, [2, 3])
     witness = analysis(run.end(*log("a"))).survival.verdict("").witness
-    assert (witness["t_us"] // S, witness["acks"], witness["offset"]) == (5, -1, -1)
+    assert (witness["t_us"] // S, witness["acks"], witness["offset"]) == (5, None, -1)
     assert not analysis(run.end(*log("a", "b"))).values.violations
 
 
