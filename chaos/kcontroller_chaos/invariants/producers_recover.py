@@ -27,7 +27,7 @@ from kcontroller_chaos.analysis.clients.applications.recovery import Recovery
 from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_attempts, all_fault_periods
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
-from kcontroller_chaos.analysis.tolerances import IN_FLIGHT_US
+from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US, IN_FLIGHT_US
 from kcontroller_chaos.checking import LIVENESS, Outcome, Verdict
 from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import Event, History
@@ -38,7 +38,6 @@ from pytest_kcontroller.model.history import (
     TrafficProduced,
     WorkloadAwaited,
     WorkloadExited,
-    WorkloadStarted,
 )
 from pytest_kcontroller.model.history.relay import TrafficAwaited
 from pytest_kcontroller.model.workload_target import targets_of_copy
@@ -92,16 +91,15 @@ def _combine(verdicts: list[Verdict]) -> Verdict:
     return Verdict.of(checks, "no `command` without declared input produced during a fault").except_for(unchecked)
 
 
-def _program(history: History, workload: str) -> str:
-    started = next(event for event in history.of(WorkloadStarted) if event["workload"] == workload)
-    command = started["arguments"].get("command")
-    return f"{workload} (`{printable(command)}`)" if command else workload
-
-
 def _copy(history: History, workload: str, copy: int, activity: Activity) -> _Producer:
-    who = f"copy {copy} of the producer {_program(history, workload)}"
-    catch_up_s = applications(history)[workload].catch_up_s
-    return _Producer(who, f"logs/{workload}-{copy}*.log", activity, catch_up_s, {"workload": workload, "copy": copy})
+    command = applications(history)[workload]
+    return _Producer(
+        who=f"copy {copy} of the producer {command.describe(workload)}",
+        logs=f"logs/{workload}-{copy}*.log",
+        activity=activity,
+        catch_up_s=command.catch_up_s,
+        witness={"workload": workload, "copy": copy},
+    )
 
 
 def _check_copies(history: History, copies: Mapping[tuple[str, int], Activity]) -> Iterator[Verdict]:
@@ -126,7 +124,7 @@ def _check_traffic(history: History) -> Iterator[Verdict]:
     commands = applications(history)
     for wait in history.of(TrafficAwaited):
         names = wait["workloads"]
-        programs = " or ".join(_program(history, name) for name in names)
+        programs = " or ".join(commands[name].describe(name) for name in names)
         producer = _Producer(
             who=f"the client that writes to {abridge(wait['written'])}, presumably {programs},",
             logs=" and ".join(f"logs/{name}-*.log" for name in names),
@@ -205,14 +203,22 @@ def _fault_during(history: History, wait: Event) -> FaultPeriod | None:
 
 def _check_partitions(history: History, producer: _Producer, wait: Event, recovery: Recovery) -> Verdict:
     """Checks a producer that works in some partition. It may write to another one only rarely, or no longer at all."""
-    halfway_us: float = max(wait["since_us"], wait["t_us"] - producer.catch_up_s * 1e6 / 2)
+    half_us = producer.catch_up_s * 1e6 / 2
+    halfway_us: float = max(wait["since_us"], wait["t_us"] - half_us)
 
     def go_on(failures: Sequence[Completion]) -> bool:
-        return failures[0].t_us <= halfway_us < failures[-1].t_us
+        return failures[-1].t_us > max(halfway_us, failures[0].t_us)
 
+    lasting_us = {}
     for place, failures in recovery.failing.items():
         if go_on(failures) and _accepts_writes(history, place):
-            return _stuck(history, producer, wait, failures, place)
+            lasting_us[place] = failures[-1].t_us - failures[0].t_us
+    if lasting_us:
+        place = max(lasting_us, key=lasting_us.__getitem__)
+        verdict = _stuck(history, producer, wait, recovery.failing[place], place)
+        if lasting_us[place] >= min(half_us, AFTER_HEALING_US):
+            return verdict
+        return Verdict.unknown(f"{verdict.seen}; to see whether that lasts, increase `catch_up_s`")
     if recovery.has_recent_unplaced and go_on(recovery.unplaced):
         seen = _stuck(history, producer, wait, recovery.unplaced).seen
         return Verdict.unknown(f"{seen}; other sends succeeded, so print `partition` in each `produce` step")

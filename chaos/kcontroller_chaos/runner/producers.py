@@ -13,6 +13,7 @@ from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US, IN_FLIGHT_US
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.invariants.producers_recover import ProducersRecover
 from kcontroller_chaos.workloads.command.copies import Copy
+from kcontroller_chaos.workloads.command.expect import output_topics
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.workloads.topic_logs import LEADER_S, is_unwritten
@@ -58,11 +59,8 @@ class _Application(NamedTuple):
     @property
     def outputs(self) -> set[str]:
         """The topics that its `expect` and its steps name."""
-        topics = {topic for copy in self.copies for topic in copy.activity.topics}
-        for entry in self.command.expect:
-            if "topic" in entry:
-                topics.update((entry["topic"], *entry.get("alternatives", ())))
-        return topics
+        printed = {topic for copy in self.copies for topic in copy.activity.topics}
+        return {*printed, *output_topics(self.command.expect)}
 
 
 _Wait = WorkloadAwaited | TrafficAwaited
@@ -145,10 +143,9 @@ class Producers:
         is_input = any(topic in application.inputs for application in self._applications.values())
         return silent if naming or is_input or len(silent) == len(clients) else ()
 
-    async def wait_before_restart(self, workload: str, healed_us: int) -> None:
+    async def wait_before_restart(self, workload: str) -> None:
         """Waits until a producer has worked since the last healing, so that its restart cannot hide that it is stuck."""
-        while self._is_checked:
-            healed_us = max(healed_us, self._last_healing_us())
+        while self._is_checked and (healed_us := self._last_healing_us()):
             waits = list(self._waits([workload], healed_us, healed_us + IN_FLIGHT_US))
             has_recovered = await self._wait_for(waits, self._clock.now_us())
             if has_recovered or self._last_healing_us() <= healed_us:  # or else a new fault has taken some of its time
@@ -164,6 +161,7 @@ class Producers:
             self._record_all(waits)
 
     def _last_healing_us(self) -> int:
+        """Returns 0 before the first healing."""
         self._feed.poll()
         return max((event["t_us"] for event in self._feed.of(FaultHealed.kind)), default=0)
 
@@ -186,8 +184,7 @@ class Producers:
         """Gives each producer its `catch_up_s` after `from_us`. Returns whether all have recovered or exited."""
         has_recovered = True
         pending = list(waits)
-        while pending:
-            await self._clock.sleep_us(POLL_US)
+        while True:
             self._feed.poll()
             now_us = self._clock.now_us()
             for wait in list(pending):
@@ -197,7 +194,9 @@ class Producers:
                 elif now_us - from_us >= scaled(self._catch_up_s(wait)) * 1e6:
                     pending.remove(wait)
                     has_recovered = False
-        return has_recovered
+            if not pending:
+                return has_recovered
+            await self._clock.sleep_us(POLL_US)
 
     def _record_all(self, waits: list[_Wait]) -> None:
         for wait in waits:

@@ -189,3 +189,18 @@ def test_a_producer_must_work_again_in_each_partition(tmp_path, backend, command
     [entry] = [entry for entry in result.details["invariants"] if entry["name"] == "producers-recover"]
     assert entry["verdict"] == verdict, result.error or entry
     assert ("failed in orders-1" in entry["seen"]) == (verdict == "violated")
+
+
+STOP_THEN_KILL = """faults = [
+  {id = "stop", kind = "graceful_stop", target = "node:0", at_s = 0, duration_s = 1},
+  {kind = "kill", target = "workload:command-0", when = "healed:stop", duration_s = 0.1},
+]
+"""
+
+
+@pytest.mark.parametrize(("mode", "verdict"), [("broken", "violated"), exhaustive("steady", "held")])
+def test_a_restart_waits_until_the_producer_has_worked_again(tmp_path, mode, verdict):
+    result = run(tmp_path, service(mode), "catch_up_s = 2" if mode == "broken" else "", STOP_THEN_KILL)
+
+    assert result.verdict == verdict, result.error or result.details["parts"]
+    assert set(not_held(result)) <= {"producers-recover"}

@@ -61,7 +61,7 @@ def test_a_crash_shows_the_fault_the_status_and_the_output():
         (run([*FAULT, CRASH], ready="log:up"), VIOLATED),
         (run([*FAULT, CRASH, REFUSAL], send(1)), VIOLATED),
         (run([*FAULT, CRASH, REFUSAL], ready="log:up"), UNKNOWN),
-        (run([CRASH], send(1)), UNKNOWN),
+        (run([CRASH], send(1)), VIOLATED),
     ],
     ids=[
         "survives",
@@ -71,7 +71,7 @@ def test_a_crash_shows_the_fault_the_status_and_the_output():
         "ready",
         "works despite a refusal",
         "needs Kafka",
-        "the fault was skipped",
+        "before any fault",
     ],
 )
 def test_a_client_stays_up(history, verdict):
@@ -197,6 +197,8 @@ STUCK = sends_at([5, 15, 25, 37], "fail", partition=0)
     ("others", "leader", "verdict"),
     [
         (STUCK, 1, VIOLATED),
+        (sends_at([30, 33, 37], "fail", partition=0), 1, VIOLATED),
+        (sends_at([36, 37], "fail", partition=0), 1, UNKNOWN),
         (sends_at([5, 15, 25, 37], "fail", topic="t2"), 1, HELD),
         (STUCK, -1, HELD),
         ([*STUCK, send(38.5, partition=0)], 1, HELD),
@@ -210,6 +212,8 @@ STUCK = sends_at([5, 15, 25, 37], "fail", partition=0)
     ],
     ids=[
         "stuck",
+        "stuck after a long back-off",
+        "has only begun to fail",
         "the topic does not exist",
         "no leader",
         "recovers late",
