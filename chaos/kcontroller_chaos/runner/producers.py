@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator
+from contextlib import closing, suppress
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.applications.activity import Activity, relayed_activity
@@ -16,10 +17,13 @@ from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.expect import output_topics
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.produce import Produce
-from kcontroller_chaos.workloads.topic_logs import LEADER_S, is_unwritten
 from pytest_kcontroller.cluster.capabilities import CLIENT_RELAY
 from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.cluster.records import Client, ClientError
+from pytest_kcontroller.cluster.records.logs import log_end_offset
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.history import (
     FaultHealed,
     Record,
@@ -36,6 +40,8 @@ SILENT_S = 10.0
 """How long the faults wait for a command that need not be a producer, before KC_TIMEOUT_SCALE."""
 SILENT_WHEN_READY_S = 2.0
 """The same for one that has met its `ready`."""
+LEADER_S = 1.0
+"""The time for a leader to tell its log end, before KC_TIMEOUT_SCALE."""
 LOGGED_US = 500_000
 """The relay has logged a process's last write this soon after its exit."""
 
@@ -119,16 +125,27 @@ class Producers:
         return min(command.ready_s, SILENT_WHEN_READY_S if command.ready else SILENT_S)
 
     async def _written_topics(self) -> set[str]:
-        """Returns the topics in which a user's client has a record. Without the relay, others must not write them."""
+        """Returns the topics in which a user's client has a record."""
         self._feed.poll()
         if self._cluster.has(CLIENT_RELAY):
             return relayed_activity(self._feed.of(TrafficProduced.kind)).acknowledged_topics
+        written = set()
+        with closing(Client(self._cluster)) as client:
+            for tp, partition in (await self._cluster.tree()).partitions.items():
+                leader = NO_LEADER if partition.state is None else partition.state.leader
+                if leader == NO_LEADER or self._has_built_in_producer(tp.topic):
+                    continue
+                with suppress(ClientError, UsageError):  # the next poll asks again
+                    if await log_end_offset(client, tp, leader, timeout_s=scaled(LEADER_S)):
+                        written.add(tp.topic)
+        return written
+
+    def _has_built_in_producer(self, topic: str) -> bool:
+        """One without a `topic` writes to all that no `expect` names."""
         started = self._feed.of(WorkloadStarted.kind)
-        built_in = {event["arguments"]["topic"] for event in started if event["name"] == Produce.kind}
-        if "" in built_in:  # it writes to all topics
-            return set()
-        topics = {tp.topic for tp in (await self._cluster.tree()).partitions} - built_in
-        return {topic for topic in sorted(topics) if not await is_unwritten(self._cluster, topic, scaled(LEADER_S))}
+        topics = {event["arguments"]["topic"] for event in started if event["name"] == Produce.kind}
+        is_expected = any(topic in output_topics(command.expect) for command, _ in self._applications.values())
+        return topic in topics or ("" in topics and not is_expected)
 
     def _writers(self, topic: str) -> tuple[str, ...]:
         """Returns the producers of which one writes to the topic. Empty if it may be another command's output."""
