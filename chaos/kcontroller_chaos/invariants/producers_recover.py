@@ -1,6 +1,6 @@
 """A Kafka `command` that produces works again at the end, at least 5 s after the last healing, and before a restart.
 
-Each copy has `catch_up_s` for an acknowledgement, and for one in each partition in which a send has failed since the healing.
+Each copy has `catch_up_s` for an acknowledgement, and for one in each partition where a send has failed since the healing.
 Its steps show that, and so does the relay on Kafka's brokers. It is violated if the sends keep failing. It is unknown if
 the copy may only be idle, if failures without `partition` go on beside acknowledgements, or if the producer met no fault.
 So is a copy that exits with status 0 and had no acknowledgement since a fault, unless it has `expect`. If the fault
@@ -230,7 +230,7 @@ def _stuck(
     history: History, producer: _Producer, wait: Event, failures: Sequence[Completion], place: str = ""
 ) -> Verdict:
     last = failures[-1]
-    sends = pluralize(sum(send.count for send in failures), "send")
+    sends = pluralize(sum(send.records for send in failures), "send")
     where = f" in {place}" if place else ""
     seen = f"{sends} of {producer.who} failed{where} from {seconds(failures[0].t_us)} to {seconds(last.t_us)}"
     seen += f"; {_describe_last(history, producer, wait['t_us'], place)}"

@@ -19,8 +19,7 @@ from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.produce import Produce
 from pytest_kcontroller.cluster.capabilities import CLIENT_RELAY
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.records import Client, ClientError
-from pytest_kcontroller.cluster.records.logs import log_end_offset
+from pytest_kcontroller.cluster.records import Client, ClientError, log_end_offset
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import NO_LEADER

@@ -10,7 +10,7 @@ fragile    raises when it loses its broker
 quitter    exits with status 0 when it loses its broker
 impatient  exits with status 0 once a send has timed out, after 2 s
 broken     sends only oversized orders once it has lost its broker
-lopsided   writes to two partitions in turn; once it has lost its broker, the orders for the second are too long for the topic
+lopsided   writes to two partitions in turn; once it has lost its broker, the second one's orders are too long
 """
 
 import base64

@@ -26,7 +26,7 @@ class Completion(NamedTuple):
     error: str = ""
     is_unconfirmed: bool = False
     """Whether it is an `info` without an error."""
-    count: int = 1
+    records: int = 1
     """The relay reports several sends at once."""
 
     @property
@@ -104,7 +104,7 @@ def relayed_activity(produced: Iterable[Event], topics: Collection[str] | None =
         for name, count in event["sent"].items():
             topic, _, number = name.rpartition("-")
             if topics is None or topic in topics:
-                send = Completion(event["t_us"], None, topic, int(number), count=count)
+                send = Completion(event["t_us"], None, topic, int(number), records=count)
                 activity.add_send(send, CLIENT_PRODUCE, is_ok=name in event["acknowledged"] or event["acks"] == 0)
     return activity
 
