@@ -48,7 +48,7 @@ def test_a_crash_shows_the_fault_the_status_and_the_output():
     assert verdict.verdict == VIOLATED
     assert "exited with status 1 at 3.000 s, during fault f" in verdict.seen
     assert verdict.seen.endswith("Traceback | Boom")
-    assert "until COMMAND" in STAY_UP.expected
+    assert "respawn = true" in STAY_UP.expected
 
 
 @pytest.mark.parametrize(
