@@ -67,12 +67,12 @@ class Applications:
         self._watch: Watch | None = None
         self._consumers: ConsumerWaits | None = None
         self.has_fault_begun = False
-        self.producers = Producers(cluster, feed, clock, record, invariants)
+        self._producers = Producers(cluster, feed, clock, record, invariants)
 
     def add(self, workload: str, command: Command, copy: Copy) -> None:
         """Adds the workload's next copy."""
         self._applications.setdefault(workload, _Application(command, [])).copies.append(copy)
-        self.producers.add(workload, command, copy)
+        self._producers.add(workload, command, copy)
 
     def follow(
         self, specs: Sequence[WorkloadSpec], recorder: OperationRecorder, tasks: Nursery, deadline_us: int
@@ -162,17 +162,19 @@ class Applications:
         return not all(copy.finished for copy in self._applications[workload].copies)
 
     async def wait_for_start(self) -> None:
+        await self._producers.wait_for_start()
         if self._consumers is not None:
             await self._consumers.wait_for_start(self._is_running)
 
     async def wait_before_restart(self, workload: str) -> None:
+        await self._producers.wait_before_restart(workload)
         if self._consumers is not None and self._watch is not None and workload in self._watch.consumers.all:
             await self._consumers.wait_before_restart(workload)
 
     async def wait_after_faults(self, healed_us: int) -> None:
         """Lets the input and the producers go on."""
         if self.has_fault_begun:
-            await self.producers.wait_at_end(healed_us)
+            await self._producers.wait_at_end(healed_us)
         if self._consumers is not None:
             await self._consumers.wait_for_input(healed_us)
 

@@ -23,6 +23,7 @@ from kcontroller_chaos.analysis.clients.records.fault_effects import client_effe
 from kcontroller_chaos.analysis.clients.records.final_logs import TOPIC_DELETED, UNACKNOWLEDGED, FinalLogs
 from kcontroller_chaos.analysis.clients.records.ledger import COMPACTION, RECORD_OPERATIONS, TRANSACTIONS, Ledger
 from kcontroller_chaos.analysis.clients.records.outages import PartitionOutages
+from kcontroller_chaos.analysis.clients.records.relayed_acks import operations_with_acks
 from kcontroller_chaos.analysis.clients.records.settings import Settings
 from kcontroller_chaos.analysis.clients.records.stuck import producer_outages
 from kcontroller_chaos.analysis.clients.records.tally import Tally
@@ -110,7 +111,7 @@ class Analysis:
             return TRANSACTIONS if is_kafka and (commands or history.of(HealthChecked)) else None
 
         self.completed = Completed()
-        steps = self.completed.counting(history.operations())
+        steps = self.completed.counting(operations_with_acks(history))
         ledger = Ledger(steps, commands, gaps_by, is_kafka=is_kafka, has_exact_values=history.schema >= EXACT_SCHEMA)
         causes = Causes(history, ledger.partitions)
         self._idle = not ledger.partitions
