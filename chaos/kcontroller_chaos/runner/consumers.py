@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from kcontroller_chaos.analysis.clients.applications.alternatives import route
 from kcontroller_chaos.analysis.clients.applications.expectation import Expectation
@@ -132,15 +133,15 @@ class ConsumerWaits:
 
     async def wait_at_end(self, is_running: Callable[[str], bool]) -> None:
         """Call it once the input has stopped."""
-        stopped_us = self._clock.now_us()
         consumers = self._consumers.all.values()
         inputs = sorted({topic for consumer in consumers for topic in consumer.application.input_topics})
 
         def are_settled() -> bool:
             return all(consumer.is_done or self._has_verdict(consumer) for consumer in consumers)
 
-        await self._until(lambda: self._watch.has_read_since(stopped_us, inputs), BLIND_S)
-        await self._until(are_settled)
+        for _ in consumers:  # the last output of each may be the input of another
+            await self._until(partial(self._watch.has_read_since, self._clock.now_us(), inputs), BLIND_S)
+            await self._until(are_settled)
 
         running = [name for name, command in self._commands.items() if command.catches_up and is_running(name)]
         entries = [(name, entry) for name in running for entry in self._watch.entries[name]]
