@@ -24,6 +24,7 @@ Clients' records and operations:
     record_losses        acknowledgements, and the data that a fault destroys
     record_topics        the logs and reports of a tracked topic
     record_expectations  a workload with an `expect` entry
+    consumer_runs        `ConsumerRun`: a consumer's inputs, outputs, steps, requests and faults, at given times
 
 Audits:
     audit_script         a scripted sequence of events, requests and disk writes

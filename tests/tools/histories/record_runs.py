@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
+from kcontroller_chaos.analysis.clients.records.values import as_data
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.invariants import kcontroller_invariants
+from pytest_kcontroller.cluster.records import ConsumedRecord
 from tests.tools.histories.cluster_zxids import LED, STATE, TREE, elect, engine, made, register, write
 
 INVARIANTS = [cls() for cls in kcontroller_invariants() if cls.needs_records and not cls.needs_audit]
@@ -105,6 +109,7 @@ class Application(Run):
 
     def __init__(self, *consumes: str, **keywords: Any) -> None:
         super().__init__(**keywords)
+        self._consumes = consumes
         arguments = {"consumes": list(consumes)}
         self.events.append(engine("workload.started", t_us=0, workload="own", name="command", arguments=arguments))
 
@@ -116,10 +121,26 @@ class Application(Run):
     def send(self, value: str, outcome: str = "ok", **fields: Any) -> None:
         self.step("client-produce", outcome, value=value, **fields)
 
-    def process(self, *values: str, error: str = "", took_s: int = 30) -> None:
+    def process(self, *values: str, error: str = "", took_s: int = 100) -> None:
+        """Consumes `t` from its beginning, and is stopped `took_s` later. With the `error` EXITED, it exits first."""
+        self.events.append(engine("traffic.fetch-began", t_us=0, client_id="own", offsets={"t-0": 0}))
         for value in values:
             self.step("client-consume", value=value)
-        self.step("consumer-catch-up", "fail" if error else "ok", took_s=took_s, error=error)
+        if error == "EXITED":
+            self.events.append(engine("workload.exited", t_us=self.tick(), workload="own", copy=0))
+        self.now += took_s
+        self.events.append(engine("workload.stopping", t_us=self.tick(), workload="own", copies=1, exited_copies=[]))
+
+    def end(self, *log: Entry) -> Run:
+        """With `consumes`, the run has followed the topic, and seen each record when it was first sent."""
+        if self._consumes:
+            sent_us = {step.get("value"): step["t_us"] for step in reversed(self.steps) if "produce" in step["f"]}
+            followed = Log(end=len(log), seen_us=[sent_us.get(value, 0) for _, value in log])
+            for offset, (epoch, value) in enumerate(log):
+                place = {"topic": "t", "partition": 0, "offset": offset, "leader_epoch": epoch, "timestamp_ms": 0}
+                followed.records.append(ConsumedRecord(key=None, value=value and as_data(value), **place))
+            self.operation("topic-read", "ok", {}, logs=dump_logs({0: followed}))
+        return super().end(*log)
 
 
 def log(*values: str) -> list[tuple[int, str]]:

@@ -8,11 +8,10 @@ from dataclasses import replace
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.logs import Log
-from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.analysis.clients.records.values import as_text
 from kcontroller_chaos.invariants import named
 from pytest_kcontroller.cluster.records import ConsumedRecord
-from tests.tools.histories.record_expectations import evaluate, violated_checks
+from tests.tools.histories.record_expectations import evaluate, stored_logs, violated_checks
 from tests.tools.histories.record_runs import SURVIVE, Application, log
 
 PROCESS = "consumers-process-records"
@@ -44,7 +43,7 @@ def test_exact_values_hold():
 def test_a_skipped_value_is_shown_as_bytes():
     violated = run_of(processed=[*AVRO[:2], AVRO[3]]).having("violated")
     assert violated.keys() == {PROCESS}
-    assert r"b'\x00\x82\x01' at offset 3" in violated[PROCESS]["seen"]
+    assert r"b'\x00\x82\x01' from t-0 offset 3" in violated[PROCESS]["seen"]
     assert violated[PROCESS]["witness"]["value_base64"] == "AIIB"
     json.dumps(violated, ensure_ascii=False).encode()
 
@@ -54,7 +53,7 @@ def test_a_lost_value_is_violated():
 
 
 @with_each_decoding
-@pytest.mark.parametrize(("who", "invariant"), [("producer", SURVIVE), ("producer", PROCESS), ("consumer", PROCESS)])
+@pytest.mark.parametrize(("who", "invariant"), [("producer", SURVIVE), ("consumer", PROCESS)])
 def test_other_text_is_unknown(decode, who, invariant):
     run = run_of(**{who: decode})
     assert not run.having("violated")
@@ -81,12 +80,12 @@ def step(f, **fields):
 def topic_read(values):
     fields = {"topic": "out", "partition": 0, "key": None, "leader_epoch": 0, "timestamp_ms": 0}
     records = [ConsumedRecord(offset=offset, value=value, **fields) for offset, value in enumerate(values)]
-    return step("topic-read", logs=dump_logs({0: Log(end=len(values), records=records)}), due_ends=[[0, 9]])
+    return step("topic-read", logs=stored_logs({0: Log(end=len(values), records=records)}))
 
 
-def expecting(stored, *, declared=as_text, consumer=as_text, values=AVRO):
+def expecting(stored, *, declared=as_text, values=AVRO):
     steps = [step("client-expect", value=declared(data)) for data in values]
-    steps += [step("client-consume", value=consumer(data)) for data in stored]
+    steps += [step("client-consume", value=as_text(data)) for data in stored]
     return violated_checks(evaluate({"topic": "out"}, [*steps, topic_read(stored)], consumes=["out"]))
 
 
@@ -96,9 +95,8 @@ def test_expected_messages_can_be_bytes():
 
 
 @with_each_decoding
-@pytest.mark.parametrize("who", ["declared", "consumer"])
-def test_expected_messages_in_other_text_are_unknown(decode, who):
-    assert "`value_base64`" in expecting(AVRO, **{who: decode})
+def test_expected_messages_in_other_text_are_unknown(decode):
+    assert "`value_base64`" in expecting(AVRO, declared=decode)
 
 
 def test_unexpected_plain_text_stays_a_violation():

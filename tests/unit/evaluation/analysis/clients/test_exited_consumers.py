@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.evaluation.parts import operations_part
 from kcontroller_chaos.history.read import build_history
 from tests.tools.histories.cluster_zxids import engine
+from tests.tools.histories.record_expectations import stored_logs
 from tests.tools.histories.record_topics import logs
 from tests.tools.named_rows import table
 
@@ -17,6 +17,8 @@ def verdict(exit_s=15, producer_exit_s=None, sends_s=(5,), target="node:0", more
         engine("workload.started", t_us=0, workload="sink", name="command", arguments={"consumes": ["t"], **keys}),
         engine("workload.started", t_us=0, workload="source", name="command", arguments={}),
         engine("workload.exited", t_us=exit_s * 10**6, workload="sink", copy=0),
+        engine("workload.stopping", t_us=29 * 10**6, workload="sink", copies=1, exited_copies=[0]),
+        engine("traffic.fetch-began", t_us=0, client_id="sink", offsets={"t-0": 0}),
     ]
     if producer_exit_s:
         events.append(engine("workload.exited", t_us=producer_exit_s * 10**6, workload="source", copy=0))
@@ -62,7 +64,7 @@ def relay(sent_s, output):
     reads = []
     for topic, records in (("t", "a"), ("out", output)):
         step = {"id": 98, "workload": "final", "process": 0, "f": "topic-read", "type": "ok", "t_us": 30 * 10**6}
-        reads.append(step | {"topic": topic, "logs": dump_logs(logs(records)), "due_ends": [[0, 1]]})
+        reads.append(step | {"topic": topic, "logs": stored_logs(logs(records))})
     return {"consumes": [], "expect": [{"topic": "out", "source": "t"}], "sends_s": [sent_s], "more": reads}
 
 

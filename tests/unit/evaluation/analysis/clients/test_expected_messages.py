@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import json
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.logs import Log
-from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.search.describe import _figure_items
 from kcontroller_chaos.workloads.command.workload import Command
 from pytest_kcontroller.cluster.records import ConsumedRecord
-from tests.tools.histories.record_expectations import evaluate, violated_checks
+from tests.tools.histories.record_expectations import evaluate, stored_logs, violated_checks
 
 RELAY = {"topic": "out", "source": "in"}
 
@@ -20,7 +17,7 @@ def step(f, topic, outcome="ok", **fields):
     return {"id": 99, "workload": "own", "process": 0, "type": outcome, "f": f, "t_us": 1, "topic": topic, **fields}
 
 
-def read(topic, *partitions, key=b"k", due=9, **state):
+def read(topic, *partitions, key=b"k", due=None, **state):
     """Each byte of a partition is the value of a record, and "-" is a tombstone."""
     logs = {}
     for number, values in enumerate(partitions):
@@ -28,8 +25,7 @@ def read(topic, *partitions, key=b"k", due=9, **state):
         data = [None if value == ord("-") else bytes([value]) for value in values]
         records = [ConsumedRecord(offset=at, value=value, **fields) for at, value in enumerate(data)]
         logs[number] = Log(end=len(values), records=records, **state)
-    stored = json.loads(json.dumps(dump_logs(logs)))
-    return step("topic-read", topic, logs=stored, due_ends=[[number, due] for number in logs])
+    return step("topic-read", topic, logs=stored_logs(logs, due))
 
 
 @pytest.mark.parametrize(
@@ -37,8 +33,9 @@ def read(topic, *partitions, key=b"k", due=9, **state):
     [
         ({}, read("in", b"aab"), read("out", b"bab"), set()),
         ({}, read("in", b"\xfe\xff"), read("out", b"\xfe"), {"nothing-lost"}),
-        ({}, read("in", b"ab", due=1), read("out", b"b"), {"nothing-lost"}),
-        ({}, read("in", b"ab", doubt="cut"), read("out", b""), {"nothing-lost"}),
+        ({}, read("in", b"ab", due=1), read("out", b"a"), set()),
+        ({}, read("in", b"abc", due=2), read("out", b"bc"), {"nothing-lost"}),
+        ({}, read("in", b"ab", doubt="cut"), read("out", b"a"), {"nothing-lost"}),
         ({}, read("in", b"a"), read("out", b"ab"), {"nothing-unexpected"}),
         ({"no_duplicates": True}, read("in", b"a"), read("out", b"aa"), {"no-duplicates"}),
         ({"in_order": True}, read("in", b"ab"), read("out", b"ba"), {"in-order"}),
@@ -58,11 +55,11 @@ def test_the_output_is_compared_with_its_source(keys, source, output, violated):
     ("keys", "steps", "reason"),
     [
         ({}, [read("in", b"a")], "'out' was not read"),
-        ({}, [read("in", b""), read("out", b"")], "nothing was expected"),
+        ({}, [read("in", b""), read("out", b"")], "'in' got no message"),
+        ({}, [read("in", b"a"), read("out", b"")], "nothing arrived in 'out'"),
         ({}, [read("in", b"a", doubt="no leader"), read("out", b"ab")], "no leader"),
         ({}, [read("in", b"ab"), read("out", b"a", doubt="no leader")], "no leader"),
         ({}, [read("in", b"ab", start=1), read("out", b"ab")], "retention"),
-        ({}, [read("in", b"ab", due=1), read("out", b"a")], "only during `catch_up_s`"),
         ({}, [step("client-produce", "in", value="b"), read("in", b"a"), read("out", b"ab")], "lost acknowledged"),
         ({"identity": "json:id"}, [read("in", b"a"), read("out", b"a")], "in-0 offset 0 has no identity"),
         ({"in_order": True}, [read("in", b"a", b"b"), read("out", b"ba")], "several partitions"),
@@ -88,7 +85,7 @@ def test_only_a_complete_log_shows_that_an_option_is_useless(option, doubt):
 
 
 def emptied(topic):
-    return step("topic-read", topic, logs=dump_logs({0: Log(start=1, end=1)}), due_ends=[])
+    return step("topic-read", topic, logs=stored_logs({0: Log(start=1, end=1)}))
 
 
 def aborted(topic, values):
@@ -206,9 +203,10 @@ def test_an_invalid_entry_is_rejected(entry, message):
 
 
 def test_each_violated_check_has_its_own_example_and_count():
-    (entry,) = evaluate(RELAY, [read("in", b"abc"), read("out", b"az")])["invariants"]
-    lost, _, unexpected = entry["seen"].partition("; nothing-unexpected: ")
-    assert lost.startswith("nothing-lost: ")
-    assert lost.endswith("(and 1 more)")
-    assert "z" in unexpected
-    assert not unexpected.endswith("more)")
+    (entry,) = evaluate(RELAY, [read("in", b"abc"), read("out", b"ayz")])["invariants"]
+    unexpected, _, lost = entry["seen"].partition("; nothing-lost: ")
+    assert unexpected.startswith("nothing-unexpected: ")
+    assert "lacks 'b'" in lost
+    assert "'y'" in unexpected
+    assert unexpected.endswith("(and 1 more)")
+    assert not lost.endswith("more)")

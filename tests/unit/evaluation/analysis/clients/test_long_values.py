@@ -14,7 +14,7 @@ from kcontroller_chaos.analysis.clients.records.values import MAX_BYTES, shorten
 from kcontroller_chaos.workloads.command.record_steps import record_fields
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.fixtures.cluster.shared_values import SharedValues
-from tests.tools.histories.record_expectations import evaluate, violated_checks
+from tests.tools.histories.record_expectations import evaluate, stored_logs, violated_checks
 
 PADDING = "x" * 5000
 FIRST, SECOND = (f"{PADDING}{number}" for number in (1, 2))
@@ -34,12 +34,16 @@ def read(entry, topic, values, *, whole=False):
     records = [record(value.encode(), topic, offset) for offset, value in enumerate(values)]
     if not whole:
         records = [shorten_record([Expectation(**entry)], one) for one in records]
-    logs = json.loads(json.dumps(dump_logs({0: Log(end=len(values), records=records)})))
-    return step("topic-read", topic=topic, logs=logs, due_ends=[[0, 9]])
+    return step("topic-read", topic=topic, logs=stored_logs({0: Log(end=len(values), records=records)}))
 
 
 def consumed(**value):
     return step("client-consume", **record_fields({"f": "consume", "topic": "out", **value}, ["out"], ValueError))
+
+
+def processing(entry, steps):
+    (result,) = evaluate(entry, steps, consumes=["out"], invariant="consumers-process-records")["invariants"]
+    return result
 
 
 def invoice(order):
@@ -109,18 +113,18 @@ def test_the_steps_of_an_earlier_run_declare_whole_values():
     assert violated_checks(evaluate(entry, steps, consumes=["out"])) == set()
 
 
-@pytest.mark.parametrize(("orders", "violated"), [([1, 2], set()), ([1, 1, 2], set()), ([2], {"nothing-lost"})])
-def test_a_consumer_is_compared_by_the_short_form(orders, violated):
+@pytest.mark.parametrize(("orders", "verdict"), [([1, 2], "held"), ([1, 1, 2], "held"), ([2], "violated")])
+def test_a_consumer_is_compared_by_the_short_form(orders, verdict):
     entry = {"topic": "out", "messages": [1, 2], "identity": "json:order"}
     steps = [consumed(value=invoice(order)) for order in orders]
     steps.append(read(entry, "out", [invoice(1), invoice(2)]))
-    assert violated_checks(evaluate(entry, steps, consumes=["out"])) == violated
+    assert processing(entry, steps)["verdict"] == verdict
 
 
 def test_a_lossy_decoding_after_a_plain_beginning_is_unknown():
     entry = {"topic": "out", "messages": [FIRST, f"{PADDING}\N{ROCKET}"]}
     steps = [consumed(value=FIRST), consumed(value=f"{PADDING}?"), read(entry, "out", entry["messages"])]
-    assert "`value_base64`" in violated_checks(evaluate(entry, steps, consumes=["out"]))
+    assert "`value_base64`" in processing(entry, steps)["seen"]
 
 
 def test_the_reports_and_logs_of_a_test_share_one_whole_value():

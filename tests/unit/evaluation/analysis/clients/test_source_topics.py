@@ -6,7 +6,6 @@ import pytest
 
 from kcontroller_chaos.analysis.clients.applications.arrivals import Arrivals
 from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, identify
-from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
 from kcontroller_chaos.analysis.clients.applications.tracked import (
     FINAL_VALUES,
     IN_ORDER,
@@ -15,13 +14,15 @@ from kcontroller_chaos.analysis.clients.applications.tracked import (
 )
 from pytest_kcontroller.errors import UsageError
 from tests.tools.histories.cluster_zxids import engine
+from tests.tools.histories.record_expectations import lifetime, stored_logs
 from tests.tools.histories.record_runs import Run
 from tests.tools.histories.record_topics import COMPACT, assert_lines, lines_of, logs, rule
 
 REMOVED = "unknown: *retention or compaction may have removed messages of t-0"
-LATE = "unknown: *'t' got the message only during `catch_up_s` or later"
+NO_PROGRESS = "unknown: *showed no progress*"
 UNORDERED = "unknown: *from several partitions of 't'*"
 B_IS_LOST = "violated: b'b' was expected in 'out'*"
+B_IS_MISSING = "violated: *'out' lacks 'b'*"
 B_IS_EXTRA = "violated: the log has b'b' at out-0 offset 1*"
 SWAPPED = "violated: b'a' was expected before b'b'*"
 
@@ -34,15 +35,17 @@ def consumed(value, **fields):
     return step("client-consume", "out", value=value, **fields)
 
 
-def relay(inputs, outputs, *steps, due=9, config=None, consumes=(), **keys):
-    """A run whose application copies `t` to `out`. The offsets of `t` from `due` on were written during the last wait."""
+def relay(inputs, outputs, *steps, due=None, config=None, consumes=(), **keys):
+    """A run whose application copies `t` to `out`. The offsets of `t` from `due` on were written after it had stopped."""
     run = Run(topic=config)
-    arguments = {"expect": [{"topic": "out", "source": "t", **keys}], "consumes": consumes}
-    run.events.append(engine("workload.started", t_us=0, workload="own", name="command", arguments=arguments))
+    entry = {"topic": "out", "source": "t", **keys}
+    if not entry["source"]:
+        del entry["source"]
+    run.events += lifetime(entry, consumes)
     run.steps = list(steps)
     for name, log in (("t", inputs), ("out", outputs)):
-        stored = logs(log) if isinstance(log, str) else log
-        run.steps.append(step("topic-read", name, logs=dump_logs(stored), due_ends=[[0, due]]))
+        read = logs(log) if isinstance(log, str) else log
+        run.steps.append(step("topic-read", name, logs=stored_logs(read, due if name == "t" else None)))
     return run
 
 
@@ -56,38 +59,28 @@ def found(run, check):
         rule("compacted source with a gap", relay("a _ b", "a b", config=COMPACT), REMOVED),
         rule("compacted source without a gap", relay("a | b", "a b", config=COMPACT)),
         rule("gap without compaction", relay("a _ b", "a b")),
-        rule("compaction excuses no loss", relay("a _ b", "a", config=COMPACT), REMOVED, B_IS_LOST),
+        rule("compaction excuses no loss", relay("a _ b", "a", config=COMPACT), REMOVED, B_IS_MISSING),
         rule("unread output", relay("a", {}), "unknown: the topic 'out' was not read*"),
-        rule("empty source", relay("", ""), "unknown: *because 't' has no message"),
+        rule("empty source", relay("", ""), "unknown: *'t' got no message*"),
         rule("nothing printed", relay("a", "", source=""), "unknown: *because the client printed no `expect` step"),
         rule("empty list", relay("", "", source="", messages=[])),
         rule("listed number", relay("", "17", source="", messages=[17, "b"]), B_IS_LOST),
-        rule("last due message", relay("a b", "a", due=2), B_IS_LOST),
-        rule("first late message", relay("a b", "a", due=1), LATE),
-        rule("late repeat of a due message", relay("a b b", "a", due=2), B_IS_LOST),
-        rule("late partition", relay("a / b", "a"), LATE),
-        rule("late and due messages", relay("b c", "", due=1), B_IS_LOST, "violated: b'c'*"),
-        rule("late for a consumer", relay("a b", "a b", consumed("a"), consumes=["out"], due=1), LATE),
-        rule(
-            "due for a consumer",
-            relay("a b", "a b", consumed("a"), consumes=["out"]),
-            "violated: *b'b'*never processed*",
-        ),
-        rule(
-            "failed consume step",
-            relay("a", "a", consumed("a", type="fail"), consumes=["out"]),
-            "violated: *never processed*",
-        ),
+        rule("last due message", relay("a b", "a", due=2), B_IS_MISSING),
+        rule("first late message", relay("a b", "a", due=1)),
+        rule("late repeat of a due message", relay("a b b", "a", due=2), B_IS_MISSING),
+        rule("other partition", relay("a / b", "a"), B_IS_MISSING),
+        rule("aborted output", relay("a b", "a !b"), f"{B_IS_MISSING}; its transaction was aborted"),
+        rule("a consumer has its own invariant", relay("a b", "a b", consumed("a"), consumes=["out"])),
         rule("consumer of another topic", relay("a", "a", consumes=["t"])),
         rule("consumed tombstone", relay("k=-", "k=-", consumed(None), consumes=["out"], identity="key")),
         rule(
             "equal values with a consumer",
-            relay("j=a k=a", "j=a k=a", consumes=["out"], identity="key"),
+            relay("j=a k=a", "j=a k=a", consumed("a"), consumes=["out"], identity="key"),
             "unknown: *cannot tell apart the equal values in 'out'",
         ),
         rule("equal values without a consumer", relay("j=a k=a", "j=a k=a", identity="key")),
         rule("equal values of one message", relay("a", "a a", consumed("a"), consumes=["out"])),
-        rule("source with its own identity", relay("a=x b=y", "a", source_identity="key"), B_IS_LOST),
+        rule("source with its own identity", relay("a=x b=y", "a", source_identity="key"), B_IS_MISSING),
     ],
 )
 def test_lost_messages(run, patterns):
@@ -136,7 +129,7 @@ def test_order(run, patterns):
     ("run", "patterns"),
     [
         rule("compacted source", relay("_ a", "k=a k=b", config=COMPACT, final_values=True), REMOVED),
-        rule("late message", relay("a b", "k=a", due=1, final_values=True), LATE),
+        rule("late message", relay("a b", "k=a", due=1, final_values=True)),
         rule("two partitions", relay("a / b", "k=b k=a", final_values=True), UNORDERED),
     ],
 )
@@ -167,7 +160,8 @@ def test_a_key_may_end_on_a_tombstone_or_repeat_of_the_source(inputs, outputs, k
     [
         pytest.param(relay("a b a", "a b c"), (2, 2, 0), id="nothing lost"),
         pytest.param(relay("a b c", "a"), (3, 3, 2), id="two lost"),
-        pytest.param(relay("a b", "a", due=1), (2, 2, None), id="unknown"),
+        pytest.param(relay("a b", "a", due=1), (1, 1, 0), id="late"),
+        pytest.param(relay("a b", ""), (0, 0, None), id="unknown"),
         pytest.param(relay(logs("a b", doubt="cut"), "a"), (2, 2, 1), id="lost and unknown"),
         pytest.param(relay("", "", source="", messages=[]), (0, 1, 0), id="an empty topic is one check"),
     ],
@@ -218,21 +212,14 @@ def rejected(run, *, needs_kafka=True, why="no groups"):
         rule(
             "no output",
             rejected(relay("b", "")),
-            "unknown: nothing arrived in 'out', and no groups, or use --backend kafka",
+            "unknown: *processed nothing, and no groups, or use --backend kafka",
         ),
-        rule("no rejection", relay("b", ""), B_IS_LOST),
-        rule("Kafka would reject it too", rejected(relay("b", ""), needs_kafka=False), B_IS_LOST),
-        rule("some output", rejected(relay("a b", "a")), B_IS_LOST),
+        rule("no listed output", rejected(relay("", "", source="", messages=["b"])), "unknown: *and no groups*"),
+        rule("no rejection", relay("", "", source="", messages=["b"]), B_IS_LOST),
+        rule("Kafka would reject it too", rejected(relay("b", ""), needs_kafka=False), NO_PROGRESS),
+        rule("some output", rejected(relay("a b", "a")), B_IS_MISSING),
         rule("all output", rejected(relay("a b", "a b"))),
         rule("no output is expected", rejected(relay("", "", source="", messages=[]))),
-        rule(
-            "idle consumer", rejected(relay("a", "a", consumes=["out"])), "unknown: *processed nothing, and no groups*"
-        ),
-        rule(
-            "working consumer",
-            rejected(relay("a b", "a b", consumed("a"), consumes=["out"])),
-            "violated: *b'b'*never processed*",
-        ),
     ],
 )
 def test_a_missing_feature_explains_only_an_application_that_delivered_nothing(run, patterns):
@@ -242,10 +229,11 @@ def test_a_missing_feature_explains_only_an_application_that_delivered_nothing(r
 def test_a_rejected_group_does_not_explain_a_writer_that_has_consumed():
     groups = "built-in nodes do not support consumer groups: use --backend kafka"
     read = step("client-consume", "t", value="b")
-    assert_lines(found(rejected(relay("b", "", read), why=groups), NOTHING_LOST), [B_IS_LOST])
+    listed = {"source": "", "messages": ["b"]}
+    assert_lines(found(rejected(relay("b", "", read, **listed), why=groups), NOTHING_LOST), [B_IS_LOST])
 
-    by_another = rejected(relay("b", "", read | {"workload": "other"}), why=groups)
+    by_another = rejected(relay("b", "", read | {"workload": "other"}, **listed), why=groups)
     assert_lines(found(by_another, NOTHING_LOST), [f"unknown: *{groups}"])
 
-    both = rejected(rejected(relay("b", "", read), why=groups), why="no transactions")
+    both = rejected(rejected(relay("b", "", read, **listed), why=groups), why="no transactions")
     assert_lines(found(both, NOTHING_LOST), ["unknown: *no transactions*"])
