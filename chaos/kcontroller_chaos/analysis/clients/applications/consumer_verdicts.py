@@ -106,7 +106,8 @@ class _Judge:
         consumer = self._consumer
         if why := self._why_unreadable():
             return Verdict.unknown(why)
-        if consumer.first_us is None:
+        is_late = (consumer.first_us or 0) > self._run.consumers.faults.first_us
+        if consumer.first_us is None or (is_late and not consumer.has_start):  # at `latest`, it may skip the rest
             return Verdict.unknown(self._explain_no_start())
         if violation := self._violation(checks):
             return violation
@@ -116,7 +117,7 @@ class _Judge:
             hint = "" if consumer.has_exited else "; lower the input's `rate`, or increase `overtime_s`"
             lacks = self._lack(behind, self._missing[behind])
             return Verdict.unknown(f"{self._who} {state}: {lacks}; {self._story(consumer.last_us)}{hint}")
-        if consumer.first_us > self._run.consumers.faults.first_us:
+        if is_late:
             return Verdict.unknown(self._explain_no_start())
         if not checks:
             return Verdict.unknown(f"no record of {self._channel.source!r} was due for {self._who}")
@@ -154,7 +155,7 @@ class _Judge:
             why = f"{channel.source!r} got no message"
         elif consumer.has_exited:
             why = "it exited"
-        elif self._run.consumers.fetched.isdisjoint(consumer.application.input_topics):
+        elif not consumer.has_start:
             why = "check its Kafka address and its topic; if it needs longer to start, increase `ready_s`"
         elif channel.entry is not None:
             why = f"it fetched, but nothing arrived in {self._output}"

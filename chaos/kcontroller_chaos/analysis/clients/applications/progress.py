@@ -95,11 +95,12 @@ class Progress:
             self._add_progress(t_us, lane.position, message.written_us)
 
     def add_commit(self, t_us: int, partition: str, offset: int) -> None:
+        """A client may commit where it starts, and Spring does so before its first fetch. That is no progress."""
         position = self.positions[partition]
         if offset <= position.committed:
             return
-        is_only_its_start = not position.committed and offset in position.starts
-        if not is_only_its_start:
+        is_beyond_start = position.starts and offset not in position.starts
+        if position.committed or is_beyond_start:
             lanes = [lane for _, lane in self.lanes() if lane.position is position]
             self._add_progress(t_us, position, min((lane.written_us(offset - 1, t_us) for lane in lanes), default=t_us))
         position.committed = offset
@@ -174,6 +175,11 @@ class Progress:
     def last_us(self) -> int:
         """The time of its last progress in any partition, or 0."""
         return max((position.progress_us or 0 for position in self.positions.values()), default=0)
+
+    @property
+    def has_start(self) -> bool:
+        """Whether the run saw it fetch before the first fault."""
+        return any(position.starts for position in self.positions.values())
 
     @property
     def has_exited(self) -> bool:
