@@ -133,7 +133,11 @@ class _Judge:
         for log in logs.values():
             if log.doubt and not log.end:  # what follows an open transaction is not due
                 return log.doubt
-        if channel.entry is None:
+        if self._consumer.shows_only_commits(channel):
+            if len(groups := self._run.consumers.groups_of(self._consumer)) > 1:
+                what = f"several groups read {channel.source!r} ({abridge(sorted(groups))})"
+                return f"{what}, so commits do not show the progress of {self._who}; set its `group`, or add `expect`"
+        elif channel.entry is None:
             records = [record for log in logs.values() for record in (*log.records, *log.aborted)]
             stored = {None if record.value is None else as_text(record.value) for record in records}
             printed: set[str | None] = set(map(as_text, channel.handled))
