@@ -165,8 +165,9 @@ class Consumers:
             consumer.session_us = max(sessions_us, default=0 if is_seen else GROUP_SESSION_US)
 
     def _exit(self, event: Event) -> None:
-        if event["workload"] in self.all:
-            self.all[event["workload"]].exited_copies += 1
+        consumer = self.all.get(event["workload"])
+        if consumer is not None and event["t_us"] < consumer.stopped_us:
+            consumer.exited_copies += 1
 
     def _restart(self, event: Event) -> None:
         if event["workload"] in self.all:
