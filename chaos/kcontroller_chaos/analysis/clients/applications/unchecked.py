@@ -24,13 +24,15 @@ def unchecked_application(history: History, accepted: Collection[str]) -> str:
     if not commands or history.schema < FIRST_SCHEMA or not history.of(RunEnded):
         return ""
     printed = {name: set[str]() for name in commands}
+    succeeded = {name: set[str]() for name in commands}
     for (name, _), activity in activities(history).items():
         printed[name] |= activity.printed
+        succeeded[name] |= activity.succeeded
 
     for name, command in commands.items():
         sources = {entry.get("source") for entry in command.expect}
         topics = [topic for topic in command.consumes if topic not in sources]
-        if topics and CLIENT_CONSUME not in printed[name] and ONLY_COMMITS not in accepted:
+        if topics and CLIENT_CONSUME not in succeeded[name] and ONLY_COMMITS not in accepted:
             what = f"the consumer {command.describe(name)} showed only its commits in {topics[0]!r}"
             why = "which do not prove that nothing was lost"
             return f"{what}, {why}; add {_EXAMPLE} or an entry with a `command`, {_accept(ONLY_COMMITS)}"
