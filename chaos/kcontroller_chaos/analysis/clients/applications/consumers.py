@@ -175,8 +175,8 @@ class Consumers:
 
     def _stop(self, event: Event) -> None:
         if (consumer := self.all.get(event["workload"])) is not None:
-            consumer.advance(event["t_us"])
             consumer.stopped_us = event["t_us"]
+            consumer.advance(event["t_us"])
 
 
 def _topic_of(partition: str) -> str:

@@ -134,7 +134,8 @@ class Progress:
             return
         self.greatest_lag = max(self.greatest_lag, *map(self._lag, self._checked_channels()))
         for fault, healed_us in list(self.unrecovered.items()):
-            if self.has_worked_since(healed_us, now_us):
+            awaits_input = self.last_us < healed_us and now_us < self.stopped_us
+            if not awaits_input and self.has_worked_since(healed_us, now_us):
                 self.recoveries_us[fault] = max(0, self.last_us - self.unrecovered.pop(fault))
         if not self._faults.active and not self.has_exited:
             for channel, lane in self.lanes():
