@@ -116,6 +116,8 @@ class Arrivals:
             return
         progress = next((result for result in self._run.all if result.channel.entry == entry), None)
         if progress is not None and not progress.channel.has_match and progress.verdict.verdict == Outcome.UNKNOWN:
+            if not entry.by_number:
+                entry.inputs(self._logs)  # raises UsageError for a record without the identity
             yield _doubt(NOTHING_LOST, self._why_unread(entry) or progress.verdict.seen)
             return
 

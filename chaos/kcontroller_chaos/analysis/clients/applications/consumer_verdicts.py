@@ -195,7 +195,8 @@ class _Judge:
         skip = trail.skip_of(first.offset)
         if skip is None:
             last_us = lane.trail[-1][0] if lane.trail else 0
-            how = f"it has committed a later offset; {self._story(last_us)}"
+            went = "committed a later offset" if first.offset < lane.position.committed else "handled a later message"
+            how = f"it has {went}; {self._story(last_us)}"
         else:
             before = "" if skip.is_start else f"its last progress before was at {seconds(skip.from_us)}, and "
             how = f"{before}{skip.describe(self._history)}; {self._log}"
