@@ -147,7 +147,9 @@ class Arrivals:
         for topic in route(topics):
             checks.append(TopicCheck(topic, self._history))
             findings += self._check_topic(entry, logs, topic, checks[-1], progress)
-        yield from self._judge_absent(entry, findings, progress)
+        yield from (finding for finding in findings if finding.absent is None)
+        absent = [finding for finding in findings if finding.absent is not None]
+        yield from self._judge_absent(entry, absent) if progress is None else self._judge_progress(progress, absent)
         if any(log.doubt for topic in topics for log in topic.logs.values()):
             return  # the findings say so, and the unread records may have keys
         if entry.in_order and not any(check.ordered_pairs for check in checks):
@@ -169,17 +171,17 @@ class Arrivals:
             return describe_misprint("an `expect` step", entry.topic)
         return ""
 
-    def _judge_absent(
-        self, entry: Expectation, findings: Sequence[Finding], progress: Judgement | None
-    ) -> Iterator[Finding]:
-        """Yields the findings. The consumer's progress replaces those on messages that did not arrive."""
-        absent = [finding for finding in findings if finding.absent is not None]
-        yield from (finding for finding in findings if finding.absent is None)
-        if progress is None or any(finding.is_doubt for finding in absent):  # the output cannot prove a loss
-            if absent and (why := self._why_still_working(entry)):
-                absent = [_doubt(NOTHING_LOST, f"{absent[0].text}; {why}")]
-            self._lost += sum(not finding.is_doubt for finding in absent) if progress is None else 0
-            yield from absent if progress is None else (finding for finding in absent if finding.is_doubt)
+    def _judge_absent(self, entry: Expectation, absent: Sequence[Finding]) -> Sequence[Finding]:
+        """Returns the findings on declared messages that did not arrive."""
+        if absent and (why := self._why_still_working(entry)):
+            return [_doubt(NOTHING_LOST, f"{absent[0].text}; {why}")]
+        self._lost += sum(not finding.is_doubt for finding in absent)
+        return absent
+
+    def _judge_progress(self, progress: Judgement, absent: Sequence[Finding]) -> Iterator[Finding]:
+        """Yields the consumer's verdict in place of the findings on messages that did not arrive."""
+        if doubts := [finding for finding in absent if finding.is_doubt]:  # the output cannot prove a loss
+            yield from doubts
             return
 
         verdict = progress.verdict

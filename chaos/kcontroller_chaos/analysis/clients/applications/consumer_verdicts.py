@@ -169,13 +169,12 @@ class _Judge:
 
     def _violation(self, checks: int) -> Verdict | None:
         has_exited = self._consumer.has_exited
-        stalled = [lane for lane in self._lanes if lane.stall and not self._was_flushed(lane, lane.stall)]
-        for lane in self._lanes if has_exited else stalled:
+        stalls = {lane: lane.stall for lane in self._lanes if lane.stall and not self._was_flushed(lane, lane.stall)}
+        for lane in self._lanes if has_exited else stalls:
             if self._passed[lane]:
                 return self._lost(lane, checks)
-        for lane in stalled:
-            assert lane.stall is not None
-            return self._stalled(lane, lane.stall, checks)
+        for lane, stall in stalls.items():
+            return self._stalled(lane, stall, checks)
         for lane in self._lanes:
             if has_exited and self._missing[lane] and self._channel.entry is not None:
                 seen = f"{self._who} exited, and {self._lack(lane, self._missing[lane])}"
