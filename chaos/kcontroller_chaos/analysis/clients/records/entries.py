@@ -120,14 +120,6 @@ class Produced:
             self.t_us = step["t_us"]
 
     @property
-    def first_acknowledged_us(self) -> int:
-        """The time of the first acknowledgement. It is meaningful only if the outcome is `ok`."""
-        if not self.oks:
-            return self.t_us
-        ack, _ = self.oks[0]
-        return ack.t_us
-
-    @property
     def max_copies(self) -> int:
         """How many requests may have appended it, as far as that is recorded."""
         return max(self.invocations, 1) + (self.resends or 0)
