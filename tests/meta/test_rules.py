@@ -32,6 +32,7 @@ def test_a_file_unexpected_top_level_files_is_found(tmp_path: Path) -> None:
 ANALYSIS = "chaos/kcontroller_chaos/analysis"
 OUTSIDE_THE_TABLE = {
     f"{ANALYSIS}/clients/records/availability.py: MIN_BUCKET_US",  # the resolution of a chart
+    f"{ANALYSIS}/clients/applications/consumers.py: TICK_US",  # how often a replay reads the clocks
 }
 
 

@@ -121,12 +121,12 @@ class Application(Run):
     def send(self, value: str, outcome: str = "ok", **fields: Any) -> None:
         self.step("client-produce", outcome, value=value, **fields)
 
-    def process(self, *values: str, error: str = "", took_s: int = 100) -> None:
-        """Consumes `t` from its beginning, and is stopped `took_s` later. With the `error` EXITED, it exits first."""
+    def process(self, *values: str, exits: bool = False, took_s: int = 100) -> None:
+        """Consumes `t` from its beginning, and is stopped `took_s` later."""
         self.events.append(engine("traffic.fetch-began", t_us=0, client_id="own", offsets={"t-0": 0}))
         for value in values:
             self.step("client-consume", value=value)
-        if error == "EXITED":
+        if exits:
             self.events.append(engine("workload.exited", t_us=self.tick(), workload="own", copy=0))
         self.now += took_s
         self.events.append(engine("workload.stopping", t_us=self.tick(), workload="own", copies=1, exited_copies=[]))

@@ -28,10 +28,16 @@ def test_the_plan_comes_from_the_schedule_and_the_thresholds():
     actions = [{"id": "f", "what": "fault", "duration_us": 5}, {"id": "a", "what": "admin", "duration_us": None}]
     run = {"thresholds": {"faults_applied": 2}, "schedule": {"no_room": "too short"}}
     expected = Plan(
-        faults=("f",), operations=("a",), no_fault_reason="too short", faults_applied=2, durations_us={"f": 5}
+        faults=("f",),
+        operations=("a",),
+        no_fault_reason="too short",
+        faults_applied=2,
+        durations_us={"f": 5},
+        on_brokers=True,
     )
     assert Plan.of(actions, run) == expected
-    assert Plan.of([], {}) == Plan()
+    assert Plan.of([], {}) == Plan(on_brokers=True)
+    assert Plan.of([], {"system": True}) == Plan()
 
 
 EMPTY_PLANS = {

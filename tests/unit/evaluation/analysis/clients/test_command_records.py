@@ -151,10 +151,10 @@ def test_tombstones_are_not_checked(is_printed: bool) -> None:
     run.send("b")
     for _ in range(3 * is_printed):
         run.send(None)
-    run.process("a", None, error="TIMED_OUT")
+    run.process("a", None, "b")
     run.end(*log("a", None, "b", None))
     assert not run.having("violated", max_records_duplicated=0)
-    assert set(run.having("unknown")) == {PROCESSED}
+    assert PROCESSED in run.having("held")
     assert any("tombstone" in note for note in run.verdicts()["notes"])
 
 
@@ -199,13 +199,13 @@ def test_no_command_excuses_a_record_whose_produce_failed() -> None:
     [
         ("abbc", {}, "held"),
         ("acb", {}, "held"),
-        ("ac", {"error": "TIMED_OUT"}, "violated"),
-        ("bc", {"error": "TIMED_OUT"}, "violated"),
-        ("ac", {"error": "EXITED", "took_s": 0}, "violated"),
-        ("ac", {"error": "TIMED_OUT", "took_s": 0}, "unknown"),
-        ("ca", {"error": "TIMED_OUT"}, "unknown"),
-        ("ab", {"error": "TIMED_OUT"}, "unknown"),
-        ("", {"error": "TIMED_OUT"}, "unknown"),
+        ("ac", {}, "violated"),
+        ("bc", {}, "violated"),
+        ("ca", {}, "violated"),
+        ("ac", {"exits": True, "took_s": 0}, "violated"),
+        ("ac", {"took_s": 0}, "unknown"),
+        ("ab", {"took_s": 0}, "unknown"),
+        ("", {}, "unknown"),
     ],
 )
 def test_a_consumer_that_skips_is_violated_and_one_that_is_behind_is_unknown(processed, keywords, verdict) -> None:
@@ -224,7 +224,7 @@ def test_a_consumer_that_skips_is_violated_and_one_that_is_behind_is_unknown(pro
 def test_a_consumer_need_not_process_what_the_log_lost_or_what_came_after_its_wait() -> None:
     run = Application("t")
     run.send("lost")
-    run.process("a", error="TIMED_OUT")
+    run.process("a")
     run.send("late")
     assert PROCESSED in run.end(*log("a", "late")).having("held")
 

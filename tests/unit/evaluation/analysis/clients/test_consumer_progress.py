@@ -184,9 +184,9 @@ def test_verdict(run, pattern):
 
 
 def test_a_stall_names_the_last_progress_each_fault_since_and_the_log():
-    verdict = killed().fault(0.5, 1, **BROKER).fault(20, 21, **BROKER).verdict()
-    assert "its last progress was at 2.000 s" in verdict.seen
-    assert [name for name in ("at-0.5", "at-10", "at-20") if name in verdict.seen] == ["at-10", "at-20"]
+    verdict = killed().fault(3, 4, **BROKER).output(5, "a").fault(20, 21, **BROKER).verdict()
+    assert "its last progress was at 5.000 s" in verdict.seen
+    assert [name for name in ("at-3", "at-10", "at-20") if name in verdict.seen] == ["at-10", "at-20"]
     assert "logs/own-*.log" in verdict.seen
     assert {"consumer": "own", "topic": "in", "offset": 1, "value": "b"}.items() <= verdict.witness.items()
 

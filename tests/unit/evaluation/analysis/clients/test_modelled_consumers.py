@@ -57,7 +57,9 @@ def simulate(seed, bug=""):
             committed = list(positions)
             for partition in partitions if has_relay else ():
                 run.join(now_s, session_s).fetch(now_s, positions[partition], f"in-{partition}")
-        working = [partition for partition in partitions if not (bug == HANG and partition == 0 and now_s >= min(faults))]
+        working = [
+            partition for partition in partitions if not (bug == HANG and partition == 0 and now_s >= min(faults))
+        ]
         behind = [partition for partition in working if positions[partition] < len(logs[partition])]
         for partition in behind if now_s < min(faults) or per_second > 1 else behind[:1]:
             batch = logs[partition][positions[partition] :][:per_second]
