@@ -62,9 +62,9 @@ class _Application(NamedTuple):
         return {*self.command.consumes, *(entry["source"] for entry in self.command.expect if "source" in entry)}
 
     @property
-    def outputs(self) -> set[str]:
+    def output_topics(self) -> set[str]:
         """The topics that its `expect` and its steps name."""
-        printed = {topic for copy in self.copies for topic in copy.activity.topics}
+        printed = {topic for copy in self.copies for topic in copy.activity.named_topics}
         return {*printed, *output_topics(self.command.expect)}
 
 
@@ -148,7 +148,7 @@ class Producers:
 
     def _writers(self, topic: str) -> tuple[str, ...]:
         """Returns the producers of which one writes to the topic. Empty if it may be another command's output."""
-        naming = {name for name, application in self._applications.items() if topic in application.outputs}
+        naming = {name for name, application in self._applications.items() if topic in application.output_topics}
         if topic.startswith("_") or naming - self._producers.keys():
             return ()
         clients = {name: application for name, application in self._applications.items() if application.has_address}

@@ -47,7 +47,7 @@ class Activity:
     """The `f` of its `ok` steps."""
     failures: list[Completion] = field(default_factory=list)
     """The sends that ended in `fail` or `info`."""
-    topics: set[str] = field(default_factory=set)
+    named_topics: set[str] = field(default_factory=set)
     """The topics of its completed sends."""
     acknowledged_topics: set[str] = field(default_factory=set)
     _successes: defaultdict[str, list[Completion]] = field(default_factory=lambda: defaultdict(list))
@@ -89,7 +89,7 @@ class Activity:
         self.add_send(send, f, is_ok=step["type"] == OK)
 
     def add_send(self, send: Completion, f: str, *, is_ok: bool) -> None:
-        self.topics.add(send.topic)
+        self.named_topics.add(send.topic)
         if is_ok:
             self.acknowledged_topics.add(send.topic)
             self._successes[f].append(send)
