@@ -48,3 +48,7 @@ def test_overtime(changes, limit_s):
 @pytest.mark.parametrize(("head", "waits"), [("", True), (", restarts_wait = false", False)])
 def test_restarts_wait_by_default(head, waits):
     assert parse(head=head).restarts_wait == waits
+
+
+def test_the_restarts_of_a_campaign_that_an_earlier_release_stored_do_not_wait():
+    assert not parse(stored=True).restarts_wait

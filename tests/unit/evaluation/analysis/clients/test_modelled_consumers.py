@@ -1,6 +1,6 @@
 """A modelled at-least-once consumer holds through random faults, and the same one with a planted bug is violated."""
 
-from random import Random
+from random import Random  # noqa: TID251
 
 import pytest
 
