@@ -106,7 +106,8 @@ class _Judge:
         consumer = self._consumer
         if why := self._why_unreadable():
             return Verdict.unknown(why)
-        if consumer.first_us is None:
+        is_late = (consumer.first_us or 0) > self._run.consumers.faults.first_us
+        if consumer.first_us is None or (is_late and not consumer.has_start):  # at `latest`, it may skip the rest
             return Verdict.unknown(self._explain_no_start())
         if violation := self._violation(checks):
             return violation
@@ -116,7 +117,7 @@ class _Judge:
             hint = "" if consumer.has_exited else "; lower the input's `rate`, or increase `overtime_s`"
             lacks = self._lack(behind, self._missing[behind])
             return Verdict.unknown(f"{self._who} {state}: {lacks}; {self._story(consumer.last_us)}{hint}")
-        if consumer.first_us > self._run.consumers.faults.first_us:
+        if is_late:
             return Verdict.unknown(self._explain_no_start())
         if not checks:
             return Verdict.unknown(f"no record of {self._channel.source!r} was due for {self._who}")
@@ -132,7 +133,11 @@ class _Judge:
         for log in logs.values():
             if log.doubt and not log.end:  # what follows an open transaction is not due
                 return log.doubt
-        if channel.entry is None:
+        if self._consumer.shows_only_commits(channel):
+            if len(groups := self._run.consumers.groups_of(self._consumer)) > 1:
+                what = f"several groups read {channel.source!r} ({abridge(sorted(groups))})"
+                return f"{what}, so commits do not show the progress of {self._who}; set its `group`, or add `expect`"
+        elif channel.entry is None:
             records = [record for log in logs.values() for record in (*log.records, *log.aborted)]
             stored = {None if record.value is None else as_text(record.value) for record in records}
             printed: set[str | None] = set(map(as_text, channel.handled))
@@ -154,7 +159,7 @@ class _Judge:
             why = f"{channel.source!r} got no message"
         elif consumer.has_exited:
             why = "it exited"
-        elif self._run.consumers.fetched.isdisjoint(consumer.application.input_topics):
+        elif not consumer.has_start:
             why = "check its Kafka address and its topic; if it needs longer to start, increase `ready_s`"
         elif channel.entry is not None:
             why = f"it fetched, but nothing arrived in {self._output}"
@@ -164,13 +169,12 @@ class _Judge:
 
     def _violation(self, checks: int) -> Verdict | None:
         has_exited = self._consumer.has_exited
-        stalled = [lane for lane in self._lanes if lane.stall and not self._was_flushed(lane, lane.stall)]
-        for lane in self._lanes if has_exited else stalled:
+        stalls = {lane: lane.stall for lane in self._lanes if lane.stall and not self._was_flushed(lane, lane.stall)}
+        for lane in self._lanes if has_exited else stalls:
             if self._passed[lane]:
                 return self._lost(lane, checks)
-        for lane in stalled:
-            assert lane.stall is not None
-            return self._stalled(lane, lane.stall, checks)
+        for lane, stall in stalls.items():
+            return self._stalled(lane, stall, checks)
         for lane in self._lanes:
             if has_exited and self._missing[lane] and self._channel.entry is not None:
                 seen = f"{self._who} exited, and {self._lack(lane, self._missing[lane])}"
@@ -190,7 +194,8 @@ class _Judge:
         skip = trail.skip_of(first.offset)
         if skip is None:
             last_us = lane.trail[-1][0] if lane.trail else 0
-            how = f"it has committed a later offset; {self._story(last_us)}"
+            went = "committed a later offset" if first.offset < lane.position.committed else "handled a later message"
+            how = f"it has {went}; {self._story(last_us)}"
         else:
             before = "" if skip.is_start else f"its last progress before was at {seconds(skip.from_us)}, and "
             how = f"{before}{skip.describe(self._history)}; {self._log}"

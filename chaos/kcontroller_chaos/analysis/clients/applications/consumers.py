@@ -165,8 +165,9 @@ class Consumers:
             consumer.session_us = max(sessions_us, default=0 if is_seen else GROUP_SESSION_US)
 
     def _exit(self, event: Event) -> None:
-        if event["workload"] in self.all:
-            self.all[event["workload"]].exited_copies += 1
+        consumer = self.all.get(event["workload"])
+        if consumer is not None and event["t_us"] < consumer.stopped_us:
+            consumer.exited_copies += 1
 
     def _restart(self, event: Event) -> None:
         if event["workload"] in self.all:
@@ -174,8 +175,8 @@ class Consumers:
 
     def _stop(self, event: Event) -> None:
         if (consumer := self.all.get(event["workload"])) is not None:
-            consumer.advance(event["t_us"])
             consumer.stopped_us = event["t_us"]
+            consumer.advance(event["t_us"])
 
 
 def _topic_of(partition: str) -> str:
