@@ -95,7 +95,7 @@ class TopicFollower(Follower):
         self.logs = {number: Log() for number in range(partitions)}
 
     async def follow(self) -> None:
-        readers = {TopicPartition(self.name, number): _Reader() for number in self.logs}
+        readers = {TopicPartition(self.name, number): _Reader() for number in sorted(self.logs)}
         with closing(Client(self._cluster, client_id="kcluster", request_timeout_s=scaled(REQUEST_S))) as client:
             while True:
                 began_us = self._clock.now_us()

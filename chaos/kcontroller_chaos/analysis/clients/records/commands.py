@@ -117,7 +117,8 @@ def _entries_with_numbers(commands: Mapping[str, Application], started: Iterable
     found = []
     for topic in topics:  # the list grows
         for entry in entries:
-            if entry["source"] == topic and entry not in found and not any(key.endswith("identity") for key in entry):
+            is_new = all(entry is not other for other in found)  # two commands can have equal entries
+            if entry["source"] == topic and is_new and not any(key.endswith("identity") for key in entry):
                 found.append(entry)
                 topics += [entry["topic"], *entry.get("alternatives", ())]
     return found

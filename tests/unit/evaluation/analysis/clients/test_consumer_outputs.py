@@ -56,6 +56,7 @@ RUNS = {
     "an output without a number": (orders("heartbeat 999999999", f"{A} {B} {C}"), HELD),
     "no output with a number": (orders("paid"), "unknown: *put {n} in a field*"),
     "an identity comes first": (orders(f"{A} {B} {C}", identity="value"), "unknown: *set the entry's `identity`"),
+    "two commands with one entry": (orders(f"[{A},{B},{C}]").command("twin", expect=[RELAY]), HELD),
     "pipeline": (pipeline(f"1|{A}", f"2|{B}", f"3|{C}"), HELD),
     "pipeline that loses part of a batch": (pipeline(f"1|{A}", f"2|{C}"), f"violated: *next*lost 1 message*'{B}'*"),
 }
