@@ -23,9 +23,8 @@ class ExpectedMessagesArrive(Invariant):
     needs_expect = True
 
     def check(self, history: History) -> Verdict:
-        from kcontroller_chaos.analysis.clients.applications.arrivals import (
-            arrivals,  # most campaigns do not need the checker
-        )
+        # Most campaigns do not need the checker.
+        from kcontroller_chaos.analysis.clients.applications.arrivals import PROGRESS, arrivals
 
         result = arrivals(history)
         violations = [finding for finding in result.findings if not finding.is_doubt]
@@ -35,8 +34,9 @@ class ExpectedMessagesArrive(Invariant):
         counts = Counter(finding.check for finding in violations)
         examples = []
         for check, count in counts.items():
-            text = next(finding.text for finding in violations if finding.check == check)
+            first = next(finding for finding in violations if finding.check == check)
             more = f" (and {count - 1:,} more)" if count > 1 else ""
-            examples.append(f"{check}: {text}{more}")
-        witness = {**result.witness, "violated": dict(counts)}
-        return Verdict.violated(result.checks, seen="; ".join(examples), where="the final logs", witness=witness)
+            examples.append(f"{first.text}{more}" if first.kind == PROGRESS else f"{check}: {first.text}{more}")
+        violated = result.first_violation or Verdict.violated(0, seen="", where="the final logs", witness={})
+        witness = {**(violated.witness or {}), "violated": dict(counts)}
+        return Verdict.violated(result.checks, seen="; ".join(examples), where=violated.where, witness=witness)

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 
 from kcontroller_chaos.analysis.clients.applications.alternatives import route
 from kcontroller_chaos.analysis.clients.applications.expectation import Expectation
 from kcontroller_chaos.analysis.clients.applications.messages import Messages
 from kcontroller_chaos.analysis.clients.applications.progress import Progress
-from kcontroller_chaos.analysis.clients.records.commands import missing_feature
 from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed
-from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.runner.watch import POLL_US, Watch
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
@@ -26,12 +24,12 @@ from pytest_kcontroller.runtime.ports import Clock
 
 FIRST_PROGRESS_S = 300
 """The time for the first progress of a consumer that has fetched its input: Kafka's `max.poll.interval.ms`."""
+REFUSED_S = 10
+"""The time for the first fetch of a client whose request built-in nodes have refused."""
 INPUT_S = 120
 """The time for the built-in producers to reach each partition again: Java's `delivery.timeout.ms`."""
 BLIND_S = 90
 """What a consumer gets beyond its patience while its topics cannot be read. Kafka aborts a transaction after 70 s."""
-READ_LAG_US = 1_000_000
-"""The run may see a record this much later than it was written."""
 MARGIN_US = 2_000_000
 """How long the run goes on after a stall, so that the evaluation finds it too."""
 EXPECTED_POLL_US = 500_000
@@ -72,32 +70,49 @@ class ConsumerWaits:
             has_started = self._watch.has_output(name) if consumer is None else consumer.first_us is not None
             if has_started or not command.catches_up or not is_running(name):
                 return False
-            return self._clock.now_us() < began_us + scaled(self._start_s(command, consumer)) * 1e6
+            return self._clock.now_us() < self._start_limit_us(command, consumer, began_us)
 
         await self._until(lambda: not any(map(is_starting, self._commands)))
 
-    def _start_s(self, command: Command, consumer: Progress | None) -> float:
+    def _start_limit_us(self, command: Command, consumer: Progress | None, began_us: int) -> float:
         """A consumer that has fetched gets long, unless it writes something that matches no input."""
-        if consumer is not None and not self._consumers.fetched.isdisjoint(consumer.application.input_topics):
+        limit_us = began_us + scaled(command.ready_s + command.catch_up_s) * 1e6
+        if consumer is not None and consumer.has_start:
             channels = consumer.channels
             if any(channel.places for channel in channels) and not any(channel.outputs for channel in channels):
-                return max(FIRST_PROGRESS_S, command.ready_s + command.catch_up_s)
-        elif missing_feature(build_history(self._feed.of(NodeRefusedRequest.kind))):
-            return command.catch_up_s
-        return command.ready_s + command.catch_up_s
+                return max(limit_us, began_us + scaled(FIRST_PROGRESS_S) * 1e6)
+            return limit_us
+        for refusal in self._feed.of(NodeRefusedRequest.kind):
+            if refusal["needs_kafka"]:  # some clients work all the same
+                refused_us: int = refusal["t_us"]
+                return min(limit_us, refused_us + scaled(REFUSED_S) * 1e6)
+        return limit_us
 
     async def wait_before_restart(self, name: str) -> None:
         """Waits until the consumer has worked in each partition since the last healing, or has stalled."""
         consumer = self._consumers.all[name]
         faults = self._consumers.faults
+        inputs = sorted(consumer.application.input_topics)
+        awaited_us: int | None = None
 
-        def is_over() -> bool:
-            if faults.healed_us is None or self._has_verdict(consumer):
-                return True
-            return not faults.active and consumer.has_worked_since(faults.healed_us + READ_LAG_US, self._clock.now_us())
+        async def until(is_met: Callable[[], bool], limit_s: float = FOREVER) -> None:
+            await self._until(lambda: self._has_verdict(consumer) or (not faults.active and is_met()), limit_s)
+
+        def has_worked(healed_us: int) -> bool:
+            return consumer.has_worked_since(healed_us, self._clock.now_us())
 
         self._watch.update()
-        await self._until(is_over)
+        while faults.healed_us is not None and faults.healed_us != awaited_us:  # a further fault may come meanwhile
+            awaited_us = faults.healed_us
+            await until(partial(self._is_written, inputs, awaited_us), INPUT_S)
+            await until(partial(self._watch.has_read_since, self._clock.now_us(), inputs), BLIND_S)
+            await until(partial(has_worked, awaited_us))
+
+    def _is_written(self, topics: Collection[str], healed_us: int) -> bool:
+        """Whether the built-in producers have reached each partition of these topics again."""
+        specs = [spec for spec in self._specs if isinstance(spec.workload, Produce) and str(spec.workload.acks) != "0"]
+        partitions = [tp for spec in specs for tp in spec.partitions if tp.topic in topics]
+        return all(self._recorder.acknowledged_us.get(tp, 0) > healed_us for tp in partitions)
 
     def _has_verdict(self, consumer: Progress) -> bool:
         """Whether more time cannot change it."""
@@ -118,16 +133,11 @@ class ConsumerWaits:
         inputs = {topic for consumer in self._consumers.all.values() for topic in consumer.application.input_topics}
         if not inputs or self._consumers.faults.healed_us is None:
             return
-        producers = [
-            spec for spec in self._specs if isinstance(spec.workload, Produce) and str(spec.workload.acks) != "0"
-        ]
-        partitions = [tp for spec in producers for tp in spec.partitions if tp.topic in inputs]
 
         def is_over() -> bool:
             if all(map(self._has_verdict, self._consumers.all.values())):
                 return True
-            is_written = all(self._recorder.acknowledged_us.get(tp, 0) > healed_us for tp in partitions)
-            return is_written and self._clock.now_us() >= healed_us + AFTER_HEALING_US
+            return self._clock.now_us() >= healed_us + AFTER_HEALING_US and self._is_written(inputs, healed_us)
 
         await self._until(is_over, INPUT_S)
 

@@ -55,9 +55,9 @@ class Watch:
                 if "command" in keys:  # the history has it without its secrets
                     name = f"the `command` of an `expect` entry of {spec.id}"
                     launch = command.launch(cluster, name, keys["command"], owner=spec.id, log=entry.topic)
-                    self.followers[entry.topic] = SinkFollower(
-                        entry.topic, clock, keep, launch, command.final_timeout_s
-                    )
+                    identities = partial(entry.identities, numbers=recorder.numbers)
+                    timeout_s = command.final_timeout_s
+                    self.followers[entry.topic] = SinkFollower(entry.topic, clock, keep, launch, timeout_s, identities)
 
     @property
     def logs(self) -> Logs:

@@ -11,6 +11,7 @@ from functools import partial
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.runner.applications import Applications
 from kcontroller_chaos.runner.fault_runner import describe_exception
+from kcontroller_chaos.workloads.command.client import ClientExitError
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import FinalRead
@@ -134,7 +135,8 @@ class WorkloadRunner:
         except WorkloadError as error:
             if self._applications is None:
                 raise
-            if not (self._is_stopping and self._applications.is_helper(spec.id)):  # what it called may have stopped
+            has_lost_its_server = self._is_stopping and isinstance(error.__cause__, ClientExitError)
+            if not (has_lost_its_server and self._applications.is_helper(spec.id)):
                 await self._applications.handle_failure(error, process.number)
         else:
             if process.running:

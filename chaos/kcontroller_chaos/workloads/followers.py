@@ -35,6 +35,8 @@ REQUEST_S = 2.0
 STUCK_US = 5_000_000
 """A transaction that stays open for longer may hide the application's progress."""
 
+Identities = Callable[[ConsumedRecord], list[bytes]]
+
 
 class Follower(ABC):
     """Calls `on_record` for each new message, and `on_blind` for each read that did not reach the end."""
@@ -64,9 +66,9 @@ class Follower(ABC):
         took_us = self._clock.now_us() - began_us
         await self._clock.sleep_us(min(max(POLL_US, IDLE_SHARE * took_us), MAX_POLL_US))
 
-    def _add(self, key: Hashable, record: ConsumedRecord) -> None:
+    def _add(self, t_us: int, key: Hashable, record: ConsumedRecord) -> None:
         if key not in self._seen_us:
-            self._seen_us[key] = t_us = self._clock.now_us()
+            self._seen_us[key] = t_us
             record = self._keep(record)
             self.logs[record.partition].records.append(record)
             self.on_record(t_us, record)
@@ -114,10 +116,12 @@ class TopicFollower(Follower):
                 if reader.offset is None or reader.term != (leader.node, epoch):  # a new leader may have other records
                     reader.offset = await source.list_offset(EARLIEST)
                     reader.term = leader.node, epoch
+                t_us = 0
                 while True:
                     fetched = await source.fetch(reader.offset, max_wait_s=0)
+                    t_us = t_us or self._clock.now_us()
                     for record in fetched.records:
-                        self._add(_place(record), record)
+                        self._add(t_us, _place(record), record)
                     has_moved = fetched.next_offset > reader.offset
                     is_at_end = fetched.next_offset >= fetched.high_watermark
                     reader.offset = fetched.next_offset
@@ -147,8 +151,13 @@ def _place(record: ConsumedRecord) -> Hashable:
 class SinkFollower(Follower):
     """Runs the `command` of an `expect` entry again and again. Each line of its output is a record of one partition."""
 
-    def __init__(self, name: str, clock: Clock, keep: Keep, launch: Launch, timeout_s: float) -> None:
+    def __init__(
+        self, name: str, clock: Clock, keep: Keep, launch: Launch, timeout_s: float, identities: Identities
+    ) -> None:
         super().__init__(name, clock, keep)
+        self._identities = identities
+        self._known: dict[bytes, list[tuple[bytes, bytes]]] = {}
+        """For each line of the last read: its messages, each with its identity."""
         self._launch = launch
         self._timeout_s = timeout_s
         self.logs = {0: Log()}
@@ -159,9 +168,9 @@ class SinkFollower(Follower):
             began_us = self._clock.now_us()
             output, problem = await self._run()
             if not problem:
-                whole_lines, _, _ = output.rpartition(b"\n")
-                for key, record in self._records(whole_lines):
-                    self._add(key, record)
+                t_us = self._clock.now_us()
+                for key, record in self._records(output):
+                    self._add(t_us, key, record)
                 self.read_us = began_us
             elif self.read_us:
                 self._add_blindness()
@@ -178,16 +187,25 @@ class SinkFollower(Follower):
         return {0: log}
 
     def _records(self, output: bytes) -> list[tuple[Hashable, ConsumedRecord]]:
-        """Returns each line that is not empty, with a key that does not depend on the order of the lines."""
+        """Returns the messages, each with a key that stays the same if its line moves or changes."""
+        lines = list(filter(bytes.strip, output.splitlines()))
+        self._known = {line: self._known.get(line) or self._split(line) for line in lines}
         copies = Counter[bytes]()
         records: list[tuple[Hashable, ConsumedRecord]] = []
-        for offset, line in enumerate(filter(bytes.strip, output.splitlines())):
-            copies[line] += 1
-            record = ConsumedRecord(
-                topic=self.name, partition=0, offset=offset, key=None, value=line, leader_epoch=0, timestamp_ms=0
-            )
-            records.append(((line, copies[line]), record))
+        for identity, value in (message for line in lines for message in self._known[line]):
+            copies[identity] += 1
+            records.append(((identity, copies[identity]), self._record(len(records), value)))
         return records
+
+    def _split(self, line: bytes) -> list[tuple[bytes, bytes]]:
+        """A line with several numbers, such as a JSON array, is a message for each."""
+        identities = self._identities(self._record(0, line)) or [line]
+        return [(identity, line if len(identities) == 1 else identity) for identity in identities]
+
+    def _record(self, offset: int, value: bytes) -> ConsumedRecord:
+        return ConsumedRecord(
+            topic=self.name, partition=0, offset=offset, key=None, value=value, leader_epoch=0, timestamp_ms=0
+        )
 
     async def _run(self) -> tuple[bytes, str]:
         """Returns the command's stdout, or else what went wrong."""

@@ -36,7 +36,7 @@ from kcontroller_chaos.analysis.clients.records.values import (
     is_misprinted,
     is_plain,
 )
-from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.checking import Outcome, Verdict
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
@@ -48,6 +48,9 @@ from kcontroller_chaos.history.operations import (
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.errors import UsageError
+
+PROGRESS = "progress"
+"""The kind of the finding on a consumer that lost a message or stalled."""
 
 
 @lru_cache(maxsize=1)  # the invariant and the counts use the same history
@@ -70,7 +73,7 @@ class Arrivals:
         self.findings: list[Finding] = []
         self.notes: list[str] = []
         self.unchecked: list[str] = []
-        self.witness: Mapping[str, Any] = {}
+        self.first_violation: Verdict | None = None
         """That of the first consumer which lost a message or stalled."""
         self._lost = 0
         self.expected = 0
@@ -189,10 +192,11 @@ class Arrivals:
         if verdict.verdict == Outcome.UNKNOWN:
             yield _doubt(NOTHING_LOST, verdict.seen)
         elif verdict.verdict == Outcome.VIOLATED:
-            self._lost += progress.missing
-            self.witness = self.witness or verdict.witness or {}
-            aborted = "; its transaction was aborted" if absent and absent[0].kind == ABORTED else ""
-            yield Finding(NOTHING_LOST, "progress", verdict.seen + aborted)
+            self._lost += progress.missing if progress.consumer.has_exited else progress.passed
+            self.first_violation = self.first_violation or verdict
+            is_aborted = progress.passed and absent and absent[0].kind == ABORTED
+            aborted = "; the transaction with that output was aborted" if is_aborted else ""
+            yield Finding(NOTHING_LOST, PROGRESS, verdict.seen + aborted)
 
     def _why_still_working(self, entry: Expectation) -> str:
         for result in self._run.all:

@@ -22,7 +22,7 @@ class Input(NamedTuple):
     offset: int
     identity: bytes
     written_us: int
-    """When the run first saw it."""
+    """When the run first saw it. The records of one read have the same time."""
 
 
 class Stall(NamedTuple):
@@ -95,6 +95,11 @@ class Lane:
     def first_after(self, t_us: int) -> Input | None:
         index = bisect_right(self.inputs, t_us, key=_WRITTEN)
         return self.inputs[index] if index < len(self.inputs) else None
+
+    def first_written_after(self, t_us: int) -> Input | None:
+        """The first read after this time may return older records, because a fault can blind the run too."""
+        first = self.first_after(t_us)
+        return None if first is None else self.first_after(first.written_us)
 
     def written_us(self, offset: int, default_us: int) -> int:
         """Returns when the first record from this offset on was written."""

@@ -229,7 +229,7 @@ class Progress:
     def has_worked_since(self, since_us: int, now_us: int) -> bool:
         """Whether it has gone past a newer record in each partition. One that gets none must have no backlog."""
         for channel, lane in self.lanes():
-            fresh = lane.first_after(since_us)
+            fresh = lane.first_written_after(since_us)
             if fresh is None and now_us < since_us + AFTER_HEALING_US:
                 return False
             index = max(self._first_due(channel, lane), lane.index_of(lane.reached))

@@ -114,7 +114,7 @@ def _entries_with_numbers(commands: Mapping[str, Application], started: Iterable
             by_default = [entry["source"] for entry in entries if entry["source"] not in outputs]
             topics += [arguments["topic"]] if arguments["topic"] else by_default
 
-    found = []
+    found: list[Any] = []
     for topic in topics:  # the list grows
         for entry in entries:
             is_new = all(entry is not other for other in found)  # two commands can have equal entries

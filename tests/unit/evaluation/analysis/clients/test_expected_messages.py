@@ -204,7 +204,7 @@ def test_an_invalid_entry_is_rejected(entry, message):
 
 def test_each_violated_check_has_its_own_example_and_count():
     (entry,) = evaluate(RELAY, [read("in", b"abc"), read("out", b"ayz")])["invariants"]
-    unexpected, _, lost = entry["seen"].partition("; nothing-lost: ")
+    unexpected, _, lost = entry["seen"].partition("; the consumer ")
     assert unexpected.startswith("nothing-unexpected: ")
     assert "lacks 'b'" in lost
     assert "'y'" in unexpected
