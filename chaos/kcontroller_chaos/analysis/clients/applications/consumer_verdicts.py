@@ -153,7 +153,7 @@ class _Judge:
     def _explain_no_start(self) -> str:
         consumer = self._consumer
         channel = self._channel
-        if not consumer.has_start and (why := missing_feature(self._history)):
+        if why := missing_feature(self._history, has_consumed=consumer.has_start):
             return f"{self._who} processed nothing, and {why}"
         if not channel.places:
             why = f"{channel.source!r} got no message"

@@ -129,8 +129,8 @@ class Consumers:
         for partition, offset in event["offsets"].items():
             self.fetched.add(_topic_of(partition))
             for consumer in self.all.values():
-                if event["t_us"] < self.faults.first_us and _topic_of(partition) in consumer.application.input_topics:
-                    consumer.positions[partition].starts.append(offset)
+                if _topic_of(partition) in consumer.application.input_topics:
+                    consumer.add_fetch(event["t_us"], partition, offset)
         self._update_sessions()
 
     def _join(self, event: Event) -> None:

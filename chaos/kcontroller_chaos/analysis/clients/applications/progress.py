@@ -2,7 +2,8 @@
 
 Progress is a commit that advances, or the handling of a message that it has not handled since the last healing. A
 partition stalls if it has a due record and no progress for the consumer's patience. The clock starts again after each
-fault, and while the consumer works off a backlog in any partition, or the run cannot read its topics.
+fault, and at a restarted consumer's first fetch. It rests while the consumer works off a backlog in any partition, or
+the run cannot read its topics.
 
 See docs/2-other-uses/service-workloads.md (Progress).
 """
@@ -52,6 +53,7 @@ class Progress:
         self.prints_steps = False
         self.restarts = 0
         self._restarts_at_progress = 0
+        self._is_rejoining = False
         self._rested_us = 0
         """The last time at which its clock rested."""
         self.greatest_lag = 0
@@ -123,7 +125,16 @@ class Progress:
         """The group waits for the ended process from now on. A loop of crashes does not rest the clock for ever."""
         if self.restarts == self._restarts_at_progress:
             self.rest(t_us)
+            self._is_rejoining = True
         self.restarts += 1
+
+    def add_fetch(self, t_us: int, partition: str, offset: int) -> None:
+        """Adds a connection's first fetch. A restarted consumer may repeat a long pause once it has its partitions."""
+        if t_us < self._faults.first_us:
+            self.positions[partition].starts.append(offset)
+        if self._is_rejoining:
+            self._is_rejoining = False
+            self.rest(t_us)
 
     def rest(self, t_us: int) -> None:
         self._rested_us = max(self._rested_us, t_us)

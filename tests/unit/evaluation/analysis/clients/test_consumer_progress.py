@@ -66,6 +66,8 @@ PATIENCE = {
     "in time": (killed().output(87, "b"), HELD),
     "too late": (killed().output(89, "b"), STALLED),
     "never": (killed(), STALLED),
+    "a pause after it has rejoined": (killed().fetch(56, 1).output(96, "b"), HELD),
+    "only its first fetch counts": (killed().fetch(56, 1).fetch(100, 1).output(140, "b"), STALLED),
     "the run ends first": (killed().stop(87), WORKING),
     "a hang without a fault": (working().input(3, "b"), STALLED),
     "an idle partition": (working().input(300, "b").output(376, "b"), HELD),

@@ -69,7 +69,11 @@ def found(run, check):
         rule("first late message", relay("a b", "a", due=1)),
         rule("late repeat of a due message", relay("a b b", "a", due=2), B_IS_MISSING),
         rule("other partition", relay("a / b", "a"), B_IS_MISSING),
-        rule("aborted output", relay("a b", "a !b"), f"{B_IS_MISSING}; its transaction was aborted"),
+        rule(
+            "aborted output",
+            relay("a b c", "a !b c"),
+            "violated: *lacks 'b'*; the transaction with that output was aborted",
+        ),
         rule("a consumer has its own invariant", relay("a b", "a b", consumed("a"), consumes=["out"])),
         rule("consumer of another topic", relay("a", "a", consumes=["t"])),
         rule("consumed tombstone", relay("k=-", "k=-", consumed(None), consumes=["out"], identity="key")),
@@ -159,10 +163,11 @@ def test_a_key_may_end_on_a_tombstone_or_repeat_of_the_source(inputs, outputs, k
     ("run", "counts"),
     [
         pytest.param(relay("a b a", "a b c"), (2, 2, 0), id="nothing lost"),
-        pytest.param(relay("a b c", "a"), (3, 3, 2), id="two lost"),
+        pytest.param(relay("a b c", "c"), (3, 3, 2), id="two lost"),
+        pytest.param(relay("a b c", "a"), (3, 3, 0), id="a stall loses none"),
         pytest.param(relay("a b", "a", due=1), (1, 1, 0), id="late"),
         pytest.param(relay("a b", ""), (0, 0, None), id="unknown"),
-        pytest.param(relay(logs("a b", doubt="cut"), "a"), (2, 2, 1), id="lost and unknown"),
+        pytest.param(relay(logs("a b", doubt="cut"), "b"), (2, 2, 1), id="lost and unknown"),
         pytest.param(relay("", "", source="", messages=[]), (0, 1, 0), id="an empty topic is one check"),
     ],
 )
