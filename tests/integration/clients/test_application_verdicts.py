@@ -9,18 +9,23 @@ import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from threading import Event, Timer
 
 import confluent_kafka
 import pytest
-from kcontroller_chaos.runner.expected_messages import ExpectedMessages
 
-from kcontroller_chaos.history.operations import CLIENT_CONSUME, OperationLog
-from kcontroller_chaos.workloads.command.workload import Command
+from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, shorten_record
+from kcontroller_chaos.analysis.clients.applications.stored_logs import dump_logs
+from kcontroller_chaos.history.operations import CLIENT_CONSUME, TOPIC_READ, OperationLog
+from kcontroller_chaos.invariants import named
+from kcontroller_chaos.workloads.final_reads import WORKLOAD
+from kcontroller_chaos.workloads.followers import TopicFollower
 from kcontroller_chaos.workloads.process import OperationRecorder
 from pytest_kcontroller.errors import InvariantError
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.histories.record_expectations import evaluate, violated_checks
+from tests.tools.histories.cluster_zxids import engine
+from tests.tools.histories.record_runs import Run
 from tests.tools.kafka_python import KafkaProducer
 from tests.tools.leaked_sockets import IGNORED
 
@@ -33,6 +38,7 @@ pytestmark = [
     pytest.mark.filterwarnings("ignore::DeprecationWarning"),
 ]
 LIMIT_S = 30
+HOUR_US = 3_600_000_000
 LOST, DUPLICATED, REORDERED, UNEXPECTED = "nothing-lost", "no-duplicates", "in-order", "nothing-unexpected"
 ORDERS = [b"a", b"b", b"c", b"d"]
 COLUMNS = {
@@ -93,7 +99,10 @@ class Clients:
         return set()
 
     def violated_in_campaign(self, entry, **checks):
-        """Stores the logs and the consumers' reports as a campaign does, and evaluates them."""
+        """Stores the logs and the consumers' reports as a campaign does, and evaluates them.
+
+        In this history, everything happens at the start, and the application is stopped long afterwards.
+        """
         entry = {**entry, **checks}
         backend = self.cluster._tracking._backend
         steps = OperationLog(None)
@@ -102,14 +111,38 @@ class Clients:
         for topic in consumed:
             for report in topic.consumers["billing"]:
                 recorder.invoke("own", 0, CLIENT_CONSUME, {"topic": topic.name, "value": report.value.decode()}).ok()
-        commands = {"own": Command(command="billing", expect=(entry,))}
-        expected = ExpectedMessages(backend.run.cluster, backend.run.clock, recorder, commands)
-        backend.driver.call(expected.wait(0, is_running=lambda: False, catch_up_s={"own": 0}))
-        backend.driver.call(expected.store_logs())
-        return violated_checks(evaluate(entry, list(steps), consumes=[topic.name for topic in consumed]))
+
+        expectation = Expectation(**entry)
+        for topic in expectation.topics:
+            keep = partial(shorten_record, [expectation])
+            follower = TopicFollower(topic, backend.run.clock, keep, backend.run.cluster, partitions=1)
+            logs = backend.driver.call(follower.final_logs())
+            recorder.invoke(WORKLOAD, 0, TOPIC_READ, {"topic": topic}).ok(logs=dump_logs(logs))
+
+        run = Run().end((0, "a"))
+        run.steps += steps
+        arguments = {"expect": [entry], "consumes": [topic.name for topic in consumed]}
+        started_us = min(step["t_us"] for step in steps)
+        run.events.append(
+            engine("workload.started", t_us=started_us, workload="own", name="command", arguments=arguments)
+        )
+        run.events.append(
+            engine("workload.stopping", t_us=started_us + HOUR_US, workload="own", copies=1, exited_copies=[])
+        )
+        return violated_checks(run.history())
 
     def _settings(self):
         return {"bootstrap.servers": self.cluster.bootstrap_servers, "retry.backoff.ms": 10}
+
+
+def violated_checks(history):
+    """Fails if one of the two invariants has no verdict."""
+    arrivals = named("expected-messages-arrive").evaluate(history)
+    consumers = named("consumers-process-records").evaluate(history)
+    assert arrivals["verdict"] in ("held", "violated"), arrivals
+    assert consumers["verdict"] != "unknown", consumers
+    violated = set(arrivals["witness"]["violated"]) if arrivals["verdict"] == "violated" else set()
+    return violated | {LOST} if consumers["verdict"] == "violated" else violated
 
 
 def poll(consumer, count):

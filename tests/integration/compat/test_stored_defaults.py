@@ -27,6 +27,7 @@ LATER = {
     "probe": True,
     "rate": 1,
     "request_timeout_s": 3,
+    "restarts_wait": True,
     "retry_same_leader": True,
     "session_timeout_ms": 2000,
     "skip_unread_nodes": False,
@@ -34,7 +35,15 @@ LATER = {
     "strict_policies": True,
 }
 """Another value than the former one for each key."""
-STATED_OTHERWISE = ("count", "fault_during_plan", "layout_configs", "probe", "skip_unread_nodes", "spread_s")
+STATED_OTHERWISE = (
+    "count",
+    "fault_during_plan",
+    "layout_configs",
+    "probe",
+    "restarts_wait",
+    "skip_unread_nodes",
+    "spread_s",
+)
 """A file that repeats a run states the effect of these defaults, such as the topics' configs and the delay."""
 KILL = """
 campaign = { name = "kill", duration_s = 6 }

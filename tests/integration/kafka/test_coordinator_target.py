@@ -119,6 +119,7 @@ def test_a_campaign_kills_the_coordinator(kafka_release: KafkaReleases, tmp_path
     text = f"""
 cluster = {{ session_timeout_ms = 6000, kafka_release = "3.9.1", config = {{ "offsets.topic.num.partitions" = 1 }} }}
 workload = [{{ kind = "produce" }}, {{ kind = "command", command = {command}, ready = "log:commit" }}]
+thresholds = {{ may_be_unused = ["producers-recover"] }}
 faults = [
     {{ id = "kill", kind = "kill", target = "coordinator-of:billing", at_s = 0 }},
     {{ id = "misspelt", kind = "kill", target = "coordinator-of:biling", when = "converged:kill", if_possible = true }},
