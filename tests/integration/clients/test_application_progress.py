@@ -41,6 +41,7 @@ kind = "command"
 command = "{python} ledger_database.py {port}"
 ready = "log:listening"
 """
+READY = 'ready = "command:test -s ledger"'
 LEDGER = 'command = "cat ledger"'
 CUT = '{id = "cut", kind = "partition", mode = "client", reset = true, target = "node:0", at_s = 0, duration_s = 0.5}'
 KILL = 'id = "kill", kind = "kill", target = "workload:command-0", duration_s = 0.1'
@@ -105,7 +106,7 @@ def booked_us(directory):
 
 
 def test_a_restart_does_not_hide_a_hang():
-    result = run("hangs", CUT_AND_KILL, catch_up_s=1)
+    result = run("hangs", CUT_AND_KILL, catch_up_s=1, more=READY)
 
     seen = finding(result, "violated")
     assert "stalled" in seen
@@ -129,7 +130,7 @@ def test_faults_wait_for_a_slow_starter_and_its_database_stops_last():
 
 
 def test_a_line_that_the_sink_lacks_is_lost():
-    result = run("lossy", catch_up_s=1)
+    result = run("lossy", catch_up_s=1, more=READY)
 
     seen = finding(result, "violated")
     assert "lost 1 message: the output of `cat ledger` lacks" in seen
