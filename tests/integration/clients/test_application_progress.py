@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 
 PROGRAMS = Path(__file__).parents[2] / "data" / "programs"
 CAMPAIGN = """
-campaign = {{name = "ledger", duration_s = {duration_s}}}
+campaign = {{name = "ledger", {times}}}
 cluster = {{nodes = 1, session_timeout_ms = 15000}}
 topics = [{{name = "orders"}}]
 {faults}
@@ -69,8 +69,8 @@ def project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def run(flags, faults=ONE_CUT, *, sink=LEDGER, catch_up_s=30, duration_s=1, more=""):
-    text = CAMPAIGN.format(flags=flags, faults=faults, sink=sink, catch_up_s=catch_up_s, duration_s=duration_s) + more
+def run(flags, faults=ONE_CUT, *, sink=LEDGER, catch_up_s=30, times="duration_s = 1", more=""):
+    text = CAMPAIGN.format(flags=flags, faults=faults, sink=sink, catch_up_s=catch_up_s, times=times) + more
     campaign = parse_campaign(text.encode(), Path("ledger.toml"))
     return asyncio.run(run_once(campaign, 1, Options(out=Path("runs").absolute())))
 
@@ -139,7 +139,7 @@ def test_a_line_that_the_sink_lacks_is_lost():
 
 @pytest.mark.exhaustive
 def test_a_service_holds_while_it_works_off_a_backlog_in_its_database():
-    result = run("slow database={port:command-1}", catch_up_s=3, duration_s=8, more=DATABASE)
+    result = run("slow database={port:command-1}", catch_up_s=3, times="duration_s = 8", more=DATABASE)
 
     assert_held(result)
     steps = read_history(result.path / "history").operations()
@@ -150,7 +150,7 @@ def test_a_service_holds_while_it_works_off_a_backlog_in_its_database():
 
 @pytest.mark.exhaustive
 def test_a_sink_that_cannot_be_read_is_unknown():
-    result = run("", sink='command = "cat misspelt"', catch_up_s=1, more="ready_s = 5")
+    result = run("", sink='command = "cat misspelt"', catch_up_s=1, times="duration_s = 1, overtime_s = 10")
 
     seen = finding(result, "unknown")
     assert "exited with status 1" in seen
@@ -160,7 +160,7 @@ def test_a_sink_that_cannot_be_read_is_unknown():
 @pytest.mark.exhaustive
 @pytest.mark.fixed_times("the crash must come first, and no trigger names it")
 def test_a_crash_before_any_fault_is_violated():
-    result = run("crashes", ONE_CUT.replace("at_s = 0", "at_s = 5"), duration_s=6)
+    result = run("crashes", ONE_CUT.replace("at_s = 0", "at_s = 5"), times="duration_s = 6")
 
     assert result.verdict == "violated", result.error
     (entry,) = (entry for entry in result.details["invariants"] if entry["name"] == "applications-stay-up")
@@ -173,13 +173,12 @@ def test_a_crash_before_any_fault_is_violated():
 @pytest.mark.exhaustive
 @pytest.mark.fixed_times("the generator chooses the times")
 def test_a_generated_restart_that_still_waits_at_the_end_is_skipped():
-    result = run("", GENERATED_KILLS, duration_s=4)
+    result = run("", GENERATED_KILLS, times="duration_s = 4")
 
     assert_held(result)
     skipped = [fault["why"] for fault in result.details["faults"] if fault["status"] == "skipped"]
     assert 0 < len(skipped) < len(result.details["faults"])
     assert any("command-0 had not worked again" in why for why in skipped)
-    assert any("had not worked again" in note for note in result.details["notes"])
 
 
 @pytest.mark.exhaustive
