@@ -8,9 +8,11 @@ report: it prints `consume` steps.
 slow: an order takes 0.2 s.
 batches: from the third order on, it prepares for 20 s before every fourth.
 copy-time: an invoice has the timestamp of its order.
-long-session: its session lasts 90 s.
+short-session, long-session: its session lasts 10 s or 90 s, instead of 45 s.
+latest: a new group starts at the end of the log.
 hang: a restarted process hangs at once, which is a bug.
 hang-later: it hangs at the fifth order, which is a bug.
+hang-in-one: a restarted process ignores partition 1, which is a bug.
 """
 
 import json
@@ -23,13 +25,18 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 servers, directory, *flags = sys.argv[1:]
 marker = Path(directory, "working")
+is_restarted = marker.exists()
 common = {"bootstrap.servers": servers, "enable.metrics.push": False}
 group = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
 if "static" in flags:
     group["group.instance.id"] = "only"
+if "latest" in flags:
+    group["auto.offset.reset"] = "latest"
+if "short-session" in flags:
+    group["session.timeout.ms"] = 10_000
 if "long-session" in flags:
     group["session.timeout.ms"] = 90_000
-if "hang" in flags and marker.exists():
+if "hang" in flags and is_restarted:
     signal.pause()
 consumer = Consumer(common | group)
 producer = Producer(common)
@@ -59,6 +66,8 @@ else:
 while True:
     order = consumer.poll(0.2)
     if order is None or order.error():
+        continue
+    if "hang-in-one" in flags and is_restarted and order.partition() == 1:
         continue
     if "early" in flags:
         consumer.commit(order, asynchronous=False)

@@ -19,6 +19,7 @@ marker = Path(directory, "working")
 is_first_process = not marker.exists()
 common = {"bootstrap.servers": servers, "enable.metrics.push": False}
 group = {"group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False}
+group["session.timeout.ms"] = 10_000
 if "static" in flags:
     group["group.instance.id"] = "only"
 consumer = Consumer(common | group)

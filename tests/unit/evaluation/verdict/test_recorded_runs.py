@@ -32,9 +32,21 @@ def test_the_archives_stay_small():
 
 @pytest.mark.parametrize(
     ("name", "reason"),
-    [("backlog-copied-times", "was still advancing"), ("long-session-late-commit", "may still have been rejoining")],
+    [
+        ("backlog-copied-times", "was still working"),
+        ("hang-after-rejoining", "stalled"),
+        ("kill-static-early-commit", "lost 1 message"),
+        ("silent-one-partition", "has not committed"),
+        ("silent-commits", "showed only its commits"),
+    ],
 )
-def test_the_outputs_show_what_a_consumer_without_steps_was_doing(name, reason, tmp_path):
+def test_the_verdict_says_what_a_consumer_without_steps_was_doing(name, reason, tmp_path):
     verdicts = evaluate_run(unpack(f"applications/{name}", tmp_path))
-    [entry] = [entry for entry in verdicts["invariants"] if entry["name"] == "expected-messages-arrive"]
-    assert reason in str(entry)
+    assert any(reason in part["detail"] for part in verdicts["parts"].values())
+
+
+def test_a_consumer_that_exits_after_the_whole_batch_is_not_in_doubt(tmp_path):
+    verdicts = evaluate_run(unpack("applications/batch-finished", tmp_path))
+    by_name = {entry["name"]: entry["verdict"] for entry in verdicts["invariants"]}
+    assert (by_name["consumers-process-records"], verdicts["parts"]["operations"]["verdict"]) == ("held", "held")
+    assert [name for name, verdict in by_name.items() if verdict == "unknown"] == ["producers-recover"]
