@@ -1,8 +1,9 @@
 """Writes exactly one invoice for each order, in transactions that also commit the orders.
 
-It exits after any error of a transaction. The next start aborts that transaction, and reads its orders again.
+It exits if a transaction fails or takes too long. The next start aborts that transaction, and reads its orders again.
 """
 
+import faulthandler
 import json
 import os
 
@@ -18,10 +19,13 @@ while True:
     orders = [order for order in consumer.consume(100, timeout=0.5) if not order.error()]
     if not orders:
         continue
+    # send_offsets_to_transaction can hang beyond its timeout once the group's coordinator is killed.
+    faulthandler.dump_traceback_later(20, exit=True)
     producer.begin_transaction()
     for order in orders:
         invoice = json.dumps({"order": json.loads(order.value())["id"]})
         producer.produce("invoices", invoice, order.key())
     positions = consumer.position(consumer.assignment())
-    producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata(), 20)
-    producer.commit_transaction(20)
+    producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata())
+    producer.commit_transaction()
+    faulthandler.cancel_dump_traceback_later()
