@@ -34,8 +34,9 @@ from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import HealthChecked, NodeStatus, ProduceDisturbed
-from pytest_kcontroller.utils.wording import abridge
+from pytest_kcontroller.model.history import FaultSkipped, HealthChecked, NodeStatus, ProduceDisturbed
+from pytest_kcontroller.model.workload_target import is_workload_target
+from pytest_kcontroller.utils.wording import abridge, pluralize
 
 
 class RecordCounts(TypedDict):
@@ -91,7 +92,10 @@ def _command_notes(history: History, commands: Mapping[str, Application]) -> lis
     return arrivals(history).notes
 
 
-def _forced_stop_notes(history: History) -> Iterator[str]:
+def _restart_notes(history: History) -> Iterator[str]:
+    skipped = Counter(event["why"] for event in history.of(FaultSkipped) if is_workload_target(event["target"]))
+    for why, count in skipped.items():
+        yield f"skipped {pluralize(count, 'fault')} on a workload: {why}"
     for fault in workload_faults(history):
         if fault.kind == "graceful_stop" and SIGKILLED in (fault.evidence or {}).get("statuses", ()):
             yield f"{fault.name} ended {fault.target} with SIGKILL; if it needs longer to exit, increase `stop_s`"
@@ -153,7 +157,7 @@ class Analysis:
         }
         """For each partition: the sends that timed out, although the final log has their records."""
         self.writes_at_faults = writes_at_faults(history, logs.partitions, causes) if commands else {}
-        self._command_notes = [*_command_notes(history, commands), *_forced_stop_notes(history)]
+        self._command_notes = [*_command_notes(history, commands), *_restart_notes(history)]
 
     @property
     def notes(self) -> list[str]:

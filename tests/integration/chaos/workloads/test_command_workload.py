@@ -81,6 +81,7 @@ topic = "orders"
 kind = "command"
 command = "sleep 600"
 expect = [{topic = "invoices", source = "orders"}]
+ready_s = 0.1
 catch_up_s = 0.5
 
 [[workload]]
@@ -127,11 +128,12 @@ def test_no_file_of_a_run_has_a_password_from_a_command(tmp_path: Path) -> None:
     assert not [file for file in stored if b"made-up" in file.read_bytes()]
 
 
-def test_clients_that_write_nothing_lose_every_expected_message(tmp_path: Path) -> None:
+def test_a_declared_message_is_lost_but_not_the_input_of_a_client_that_never_started(tmp_path: Path) -> None:
     result = run(EXPECTING, tmp_path)
     assert result.verdict == "violated", result.error
     records = result.details["records"]
-    assert records["expected"] == records["expected_lost"] == records["acknowledged"] + 1
+    assert records["acknowledged"] > 0
+    assert records["expected"] == records["expected_lost"] == 1
     stored = named("expected-messages-arrive").evaluate(read_history(result.path / "history"))
     assert stored["witness"]["violated"] == {"nothing-lost": records["expected"]}
 
@@ -156,6 +158,7 @@ faults = [{kind = "pause", target = "node:0", at_s = 0, duration_s = 0.1}]
 kind = "command"
 command = "sh -c 'sleep 1; touch {dir}/up; exec sleep 600'"
 ready = "command:test -e {dir}/up"
+ready_s = 5
 expect = [{topic = "invoices", messages = ["a"]}]
 catch_up_s = 0
 
@@ -163,22 +166,22 @@ catch_up_s = 0
 kind = "command"
 command = "sleep 600"
 expect = [{topic = "mails", messages = ["a"]}]
+ready_s = 3
 catch_up_s = 0
 """
 
 
 @pytest.mark.exhaustive
-def test_the_schedule_waits_for_a_client_with_ready_and_notes_one_without(tmp_path: Path) -> None:
+def test_the_schedule_waits_for_a_first_message_until_ready_s(tmp_path: Path) -> None:
     result = run(STARTING, tmp_path)
     history = read_history(result.path / "history")
-    assert history.of("fault.asked")[0]["t_us"] > history.of("workload.started")[0]["t_us"] + 1_000_000
-    (note,) = [note for note in result.details["notes"] if "may have met no fault" in note]
-    assert note.startswith("'mails' did not grow before the last fault had healed, so the workload command-1")
+    assert history.of("fault.asked")[0]["t_us"] > history.of("workload.started")[0]["t_us"] + 3_000_000
+    assert result.verdict == "violated", result.error
 
 
 @pytest.mark.exhaustive
 def test_a_client_that_is_never_ready_is_an_environment_error(tmp_path: Path) -> None:
-    result = run(STARTING.replace('"command:test -e {dir}/up"', '"log:up"\nready_s = 0.1'), tmp_path)
+    result = run(STARTING.replace('"command:test -e {dir}/up"\nready_s = 5', '"log:up"\nready_s = 0.1'), tmp_path)
     assert result.verdict == "environment"
     assert "it has not printed a line containing 'up'" in result.error
     [failure] = read_history(result.path / "history").of("run.failed")

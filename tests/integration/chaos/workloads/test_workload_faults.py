@@ -18,6 +18,7 @@ PROGRAMS = Path(__file__).parents[3] / "data" / "programs"
 CAMPAIGN = f"""
 campaign = {{name = "client", duration_s = 8}}
 cluster = {{nodes = 1}}
+thresholds = {{may_be_unused = ["producers-recover"]}}
 
 [[workload]]
 kind = "command"

@@ -192,13 +192,15 @@ class _Judge:
         count = len(_identities(self._passed.values()))
         trail = Trail(lane.trail)
         skip = trail.skip_of(first.offset)
-        if skip is None:
+        if not self._channel.outputs:
+            how = f"it committed its input, but no output appeared at all; {self._log}"
+        elif skip is None:
             last_us = lane.trail[-1][0] if lane.trail else 0
             went = "committed a later offset" if first.offset < lane.position.committed else "handled a later message"
             how = f"it has {went}; {self._story(last_us)}"
         else:
-            before = "" if skip.is_start else f"its last progress before was at {seconds(skip.from_us)}, and "
-            how = f"{before}{skip.describe(self._history)}; {self._log}"
+            went = f"{'started' if skip.is_start else 'went on'} at offset {skip.offset} at {seconds(skip.to_us)}"
+            how = f"it {went}; before that, {self._story(skip.from_us, skip.to_us)}"
         seen = f"{self._who} lost {pluralize(count, 'message')}: {self._lack(lane, [first])}; {how}"
         if self._channel.entry is None and self._consumer.restarts:
             seen += f"; {_BUFFER_HINT}"
@@ -238,7 +240,7 @@ class _Judge:
         """Names the last progress, the faults since, and the log."""
         periods = all_fault_periods(self._history)
         since = dict.fromkeys(str(fault) for fault in periods if fault.to_us >= last_us and fault.asked_us <= until_us)
-        last = f"its last progress was at {seconds(last_us)}" if last_us else "it had made none"
+        last = f"its last progress was at {seconds(last_us)}" if last_us else "it had no progress there"
         faults = describe_faults(self._history, last_us, last_us)
         if since:
             faults = f"followed by {abridge(list(since), ' and ', limit=5)}"
