@@ -19,7 +19,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.supervision.masked_logs import capture_anew
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.masking import raw_log
+from pytest_kcontroller.masking import mask_bytes, raw_log
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.nursery import shielded
 from pytest_kcontroller.runtime.ports import Clock
@@ -199,8 +199,13 @@ class SinkFollower(Follower):
 
     def _split(self, line: bytes) -> list[tuple[bytes, bytes]]:
         """A line with several numbers, such as a JSON array, is a message for each."""
-        identities = self._identities(self._record(0, line)) or [line]
-        return [(identity, line if len(identities) == 1 else identity) for identity in identities]
+        identities = self._identities(self._record(0, line))
+        if len(identities) > 1:
+            return [(identity, identity) for identity in identities]
+        masked = mask_bytes(line)
+        if masked != line and self._identities(self._record(0, masked)) == identities:  # a guess may be wrong
+            line = masked
+        return [(identities[0] if identities else line, line)]
 
     def _record(self, offset: int, value: bytes) -> ConsumedRecord:
         return ConsumedRecord(

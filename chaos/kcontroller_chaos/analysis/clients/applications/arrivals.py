@@ -9,7 +9,13 @@ from typing import Any
 
 from kcontroller_chaos.analysis.clients.applications.alternatives import route
 from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import Judgement, consumer_verdicts
-from kcontroller_chaos.analysis.clients.applications.expectation import Expectation, Logs, as_bytes, records_of
+from kcontroller_chaos.analysis.clients.applications.expectation import (
+    Expectation,
+    Logs,
+    as_bytes,
+    identify,
+    records_of,
+)
 from kcontroller_chaos.analysis.clients.applications.matching import UNKNOWN, Mention
 from kcontroller_chaos.analysis.clients.applications.messages import Messages
 from kcontroller_chaos.analysis.clients.applications.topic import Topic
@@ -25,6 +31,7 @@ from kcontroller_chaos.analysis.clients.applications.tracked import (
     SEVERAL_TOPICS,
     Finding,
     TopicCheck,
+    format_data,
 )
 from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.clients.records.settings import Settings
@@ -68,6 +75,8 @@ class Arrivals:
         self._logs = self._run.logs
         self._printed = defaultdict[str, list[object]](list)
         self._acknowledged = defaultdict[str, set[str]](set)
+        self._built_in = defaultdict[str, set[str]](set)
+        """Those of the acknowledged values that `produce` wrote."""
         self._processed = defaultdict[tuple[str, str], list[Mention]](list)
         self._printed_as_processed = defaultdict[tuple[str, str], set[str | None]](set)
         self.findings: list[Finding] = []
@@ -109,6 +118,8 @@ class Arrivals:
             self._printed_as_processed[step["workload"], step["topic"]].add(value)
         elif step["f"] in (PRODUCE, CLIENT_PRODUCE) and step["value"] is not None:
             self._acknowledged[step["topic"]].add(step["value"])
+            if step["f"] == PRODUCE:
+                self._built_in[step["topic"]].add(step["value"])
 
     def _check(self, entry: Expectation) -> Iterator[Finding]:
         if unread := [name for name in entry.topics if not self._logs.get(name)]:
@@ -116,6 +127,9 @@ class Arrivals:
             return
         if shared := [name for name in entry.alternatives if self._entries_by_output[name] > 1]:
             yield _doubt(NOTHING_LOST, f"the alternative {shared[0]!r} is also in the `expect` of another workload")
+            return
+        if why := self._why_indistinct(entry):
+            yield _doubt(NOTHING_LOST, why)
             return
         progress = next((result for result in self._run.all if result.channel.entry == entry), None)
         if progress is not None and not progress.channel.has_match and progress.verdict.verdict == Outcome.UNKNOWN:
@@ -160,6 +174,20 @@ class Arrivals:
             yield _doubt(IN_ORDER, f"{why}; remove `in_order`, or set `order_without_keys`")
         if entry.final_values and not any(check.final_keys for check in checks):
             yield _doubt(FINAL_VALUES, f"no expected message in {entry.topic!r} has a key; remove `final_values`")
+
+    def _why_indistinct(self, entry: Expectation) -> str:
+        """Each record of `produce` is a message of its own. With a shared identity, one output would stand for many."""
+        if not entry.source or entry.by_number or entry.final_values:
+            return ""
+        name = entry.identity_in(entry.source)
+        values: dict[bytes | None, bytes] = {}
+        for record in filter(entry.selects, records_of(self._logs[entry.source])):
+            if record.value is not None and as_text(record.value) in self._built_in[entry.source]:
+                identity = identify(name, record)
+                if values.setdefault(identity, record.value) != record.value:
+                    what = f"different records of {entry.source!r} have the identity {format_data(identity)}"
+                    return f"{what}, so a lost one would not show; put {{n}} in {name!r}, or remove the identity"
+        return ""
 
     def _why_unread(self, entry: Expectation) -> str:
         return next((log.doubt for topic in entry.outputs for log in self._logs[topic].values() if log.doubt), "")
@@ -253,6 +281,8 @@ class Arrivals:
                 excuse = excuses.get(finding.check)
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
+                if finding.check == NOTHING_UNEXPECTED and entry.where:
+                    finding = finding._replace(text=f"{finding.text}, or whose input does not match `where`")
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
         self.notes += check.omissions(requested)
 

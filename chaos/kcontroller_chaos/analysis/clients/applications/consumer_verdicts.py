@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from kcontroller_chaos.analysis.clients.applications.channels import Channel, Input, Lane, Stall
 from kcontroller_chaos.analysis.clients.applications.consumers import FIRST_SCHEMA, replay
+from kcontroller_chaos.analysis.clients.applications.expectation import records_of
 from kcontroller_chaos.analysis.clients.applications.progress import Progress
 from kcontroller_chaos.analysis.clients.applications.skips import Trail
 from kcontroller_chaos.analysis.clients.records.commands import missing_feature
@@ -23,9 +24,11 @@ from kcontroller_chaos.analysis.faults import all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.checking import Outcome, Verdict
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import WorkloadRespawned
 from pytest_kcontroller.utils.text import printable
 from pytest_kcontroller.utils.wording import abridge, pluralize
 
+MAX_EXAMPLE_CHARS = 80
 _BUFFER_HINT = "if it only buffers its steps, flush stdout after each line"
 
 
@@ -109,6 +112,8 @@ class _Judge:
         is_late = (consumer.first_us or 0) > self._run.consumers.faults.first_us
         if consumer.first_us is None or (is_late and not consumer.has_start):  # at `latest`, it may skip the rest
             return Verdict.unknown(self._explain_no_start())
+        if any(self._missing.values()) and (why := self._why_unreadable_alternative()):
+            return Verdict.unknown(why)
         if violation := self._violation(checks):
             return violation
 
@@ -150,11 +155,27 @@ class _Judge:
             return f"no message in {self._output} matches a record of {channel.source!r}; {remedy}"
         return ""
 
+    def _why_unreadable_alternative(self) -> str:
+        """The missing messages may be in a topic that has them in another form, such as Base64."""
+        entry = self._channel.entry
+        if entry is None or not entry.by_number:
+            return ""
+        for topic in entry.outputs:
+            records = records_of(self._run.logs.get(topic, {}))
+            if records and not any(entry.identities(record, self._run.consumers.numbers) for record in records):
+                what = f"none of the {pluralize(len(records), 'message')} in {topic!r} has the number of an input"
+                return f"{what}, so they may be the missing ones; keep the key or a header with {{n}} as text"
+        return ""
+
     def _explain_no_start(self) -> str:
         consumer = self._consumer
         channel = self._channel
         if why := missing_feature(self._history, has_consumed=consumer.has_start):
             return f"{self._who} processed nothing, and {why}"
+        inputs = records_of(self._run.logs[channel.source])
+        if not channel.places and inputs and channel.entry is not None and channel.entry.where:
+            example = printable(as_text(inputs[0].value or b""), MAX_EXAMPLE_CHARS)
+            return f"no record of {channel.source!r} matches `where` ({channel.entry.where!r}); the first is {example}"
         if not channel.places:
             why = f"{channel.source!r} got no message"
         elif consumer.has_exited:
@@ -213,6 +234,9 @@ class _Judge:
         hint = "if it may pause for that long, increase `catch_up_s`"
         if self._channel.entry is None and self._consumer.prints_steps:
             hint += f"; {_BUFFER_HINT}"
+        respawns = [event for event in self._history.of(WorkloadRespawned) if event["workload"] == self._consumer.name]
+        if exits := [event for event in respawns if (stall.progress_us or 0) <= event["t_us"] <= stall.t_us]:
+            hint = f"meanwhile it exited {pluralize(len(exits), 'time')}, and {exits[-1]['log']} may say why"
         return self._violated(checks, f"{what}; {patience}; {story}; {hint}", lane, stall.waiting, stall.t_us)
 
     def _violated(self, checks: int, seen: str, lane: Lane, first: Input, t_us: int) -> Verdict:

@@ -34,6 +34,13 @@ def pipeline(*results):
     return run.fetch(1, 0, "out-0").write(3, "next-sink-0", *results)
 
 
+def with_one_key():
+    run = ConsumerRun(expect=[RELAY | {"identity": "key"}]).fetch(1)
+    for value in ("a", "b"):
+        run.step(1, "produce", "feed", topic="in", partition=0, value=value).write(1, "in", value, key=b"customer")
+    return run.write(2, "out", "a", key=b"customer")
+
+
 RUNS = {
     "sink in any order": (sink("c", "a", "b"), HELD),
     "sink without a row": (sink("a", "c"), "violated: *lost 1 message: the output of `cat rows` lacks 'b'*"),
@@ -57,6 +64,20 @@ RUNS = {
     "no output with a number": (orders("paid"), "unknown: *put {n} in a field*"),
     "an identity comes first": (orders(f"{A} {B} {C}", identity="value"), "unknown: *set the entry's `identity`"),
     "two commands with one entry": (orders(f"[{A},{B},{C}]").command("twin", expect=[RELAY]), HELD),
+    "a filter that matches nothing": (orders(where="piad"), "unknown: no record of 'in' matches `where` ('piad')*"),
+    "encoded dead letters": (
+        orders(f"{A} {C}", alternatives=["dead"]).write(2, "dead", "b3JkZXI="),
+        "unknown: none of the 1 message in 'dead' has the number of an input*",
+    ),
+    "readable dead letters": (
+        orders(f"{C}", alternatives=["dead"]).write(2, "dead", "b3JkZXI=", f"{A}"),
+        "violated: *",
+    ),
+    "one key for all inputs": (with_one_key(), "unknown: different records of 'in' have the identity b'customer'*"),
+    "a loop of crashes": (
+        orders(f"{A}").exit(5, "respawned", status=1, log="logs/own-0.log"),
+        "violated: *stalled*it exited 1 time, and logs/own-0.log may say why",
+    ),
     "pipeline": (pipeline(f"1|{A}", f"2|{B}", f"3|{C}"), HELD),
     "pipeline that loses part of a batch": (pipeline(f"1|{A}", f"2|{C}"), f"violated: *next*lost 1 message*'{B}'*"),
 }

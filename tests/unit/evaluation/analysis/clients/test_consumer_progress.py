@@ -109,9 +109,13 @@ CLOCK = {
     "the same commit is none": (killed().commit(3, 1).commit(80, 1).output(150, "b"), STALLED),
     "a repeat after a healing is progress": (killed().output(80, "a").output(150, "b"), HELD),
     "a loop on one record is none": (killed().output(12, "a").output(80, "a").output(150, "b"), STALLED),
-    "a respawn rests it": (working().input(3, "b").exit(50, "respawned").output(120, "b"), HELD),
+    "a respawn rests it": (working().input(3, "b").exit(50, "respawned", log="own.log").output(120, "b"), HELD),
     "a loop of respawns does not": (
-        working().input(3, "b").exit(5, "respawned").exit(100, "respawned").output(170, "b"),
+        working()
+        .input(3, "b")
+        .exit(5, "respawned", log="own.log")
+        .exit(100, "respawned", log="own.log")
+        .output(170, "b"),
         STALLED,
     ),
 }
