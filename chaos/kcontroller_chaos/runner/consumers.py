@@ -75,18 +75,25 @@ class ConsumerWaits:
         await self._until(lambda: not any(map(is_starting, self._commands)))
 
     def _start_limit_us(self, command: Command, consumer: Progress | None, began_us: int) -> float:
-        """A consumer that has fetched gets long, unless it writes something that matches no input."""
+        """A consumer that has fetched gets long, because it may write only once a minute."""
         limit_us = began_us + scaled(command.ready_s + command.catch_up_s) * 1e6
         if consumer is not None and consumer.has_start:
-            channels = consumer.channels
-            if any(channel.places for channel in channels) and not any(channel.outputs for channel in channels):
-                return max(limit_us, began_us + scaled(FIRST_PROGRESS_S) * 1e6)
-            return limit_us
+            return max(limit_us, began_us + scaled(FIRST_PROGRESS_S) * 1e6) if self._may_be_slow(consumer) else limit_us
         for refusal in self._feed.of(NodeRefusedRequest.kind):
             if refusal["needs_kafka"]:  # some clients work all the same
                 refused_us: int = refusal["t_us"]
                 return min(limit_us, refused_us + scaled(REFUSED_S) * 1e6)
         return limit_us
+
+    def _may_be_slow(self, consumer: Progress) -> bool:
+        """False if something else explains why the run sees no progress."""
+        application = consumer.application
+        if application.group and not self._consumers.groups_of(consumer):
+            return False
+        if any(self._watch.followers[topic].has_hung for topic in application.outputs):
+            return False
+        channels = consumer.channels
+        return any(channel.places for channel in channels) and not any(channel.outputs for channel in channels)
 
     async def wait_before_restart(self, name: str) -> None:
         """Waits until the consumer has worked in each partition since the last healing, or has stalled."""

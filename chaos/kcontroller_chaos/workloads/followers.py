@@ -51,6 +51,8 @@ class Follower(ABC):
         self.blind_us: list[int] = []
         self.read_us = 0
         """When the last read without an error began."""
+        self.has_hung = False
+        """Whether a read did not end in time."""
         self.on_record: Callable[[int, ConsumedRecord], None] = lambda t_us, record: None
         self.on_blind: Callable[[int, str], None] = lambda t_us, name: None
 
@@ -225,7 +227,8 @@ class SinkFollower(Follower):
             async with within(scaled(self._timeout_s)):
                 status = await process.wait_child()
         except TimeoutError:
-            return b"", f"did not exit within `final_timeout_s` ({self._timeout_s:g} s)"
+            self.has_hung = True
+            return b"", f"did not exit within `final_timeout_s` ({self._timeout_s:g} s), as `cat` or a query does"
         finally:
             await shielded(process.kill())
         if status:

@@ -182,6 +182,9 @@ class _Judge:
             why = "it exited"
         elif not consumer.has_start:
             why = "check its Kafka address and its topic; if it needs longer to start, increase `ready_s`"
+        elif consumer.application.group and not self._run.consumers.groups_of(consumer):
+            readers = abridge(sorted(self._run.consumers.groups[channel.source])) or "no group"
+            why = f"its `group` is {consumer.application.group!r}, but {channel.source!r} was read by {readers}"
         elif channel.entry is not None:
             why = f"it fetched, but nothing arrived in {self._output}"
         else:

@@ -46,7 +46,7 @@ class Consumers:
         """The topics from which a user's client has fetched."""
         self.generations: dict[tuple[str, int], int] = {}
         """When each generation of a group began."""
-        self._groups = defaultdict[str, set[str]](set)
+        self.groups = defaultdict[str, set[str]](set)
         """The groups that read each topic."""
         self._applied: set[str] = set()
         self._update_sessions()
@@ -103,7 +103,7 @@ class Consumers:
     def groups_of(self, consumer: Progress) -> set[str]:
         """Returns the groups that the consumer may belong to. A request does not show which process sent it."""
         own = consumer.application.group
-        groups = {group for topic in sorted(consumer.application.input_topics) for group in self._groups[topic]}
+        groups = {group for topic in sorted(consumer.application.input_topics) for group in self.groups[topic]}
         return groups & {own} if own else groups
 
     def _ask(self, event: Event) -> None:
@@ -142,15 +142,15 @@ class Consumers:
 
     def _assign(self, event: Event) -> None:
         for partition in event["partitions"]:
-            self._groups[_topic_of(partition)].add(event["group"])
+            self.groups[_topic_of(partition)].add(event["group"])
         self._update_sessions()
 
     def _commit(self, event: Event) -> None:
         for partition, offset in event["offsets"].items():
             topic = _topic_of(partition)
-            self._groups[topic].add(event["group"])
+            self.groups[topic].add(event["group"])
             readers = [consumer for consumer in self.all.values() if topic in consumer.application.input_topics]
-            is_unambiguous = len(readers) == len(self._groups[topic]) == 1
+            is_unambiguous = len(readers) == len(self.groups[topic]) == 1
             for consumer in readers:
                 own = consumer.application.group
                 if own == event["group"] or (not own and is_unambiguous):

@@ -22,6 +22,10 @@ Logs = Mapping[str, Mapping[int, Log]]
 """By topic and partition."""
 _NUMBER = re.compile(rb"(?<!\d)(?<!\d\.)[1-9]\d{8}(?!\d)")
 """What `{n}` gives. The nanoseconds of a timestamp have as many digits."""
+_NINE_DIGITS = re.compile(rb"(?=([1-9]\d{8}))")
+_BINARY = re.compile(rb"[\x00-\x09\x0b\x0c\x0e-\x1f]")
+_ESCAPE = re.compile(rb"\\u[0-9a-fA-F]{4}|%2[0-9a-fA-F]")
+"""A quote or a space, as JSON and URLs can write it."""
 _NUMBERS = "numbers"
 """Reads all those of a value, like an identity."""
 _NUMBER_HEADER = "{n}"
@@ -75,7 +79,7 @@ class Expectation:
             identity = _read_identity(self.identity_in(record.topic), record)
             return [] if identity is None else [identity]
         parts = [_read_identity(_NUMBERS, record), record.key, *(data for _, data in record.headers)]
-        found = _NUMBER.findall(b" ".join(filter(None, parts)))
+        found = (number for part in parts if part for number in _numbers_in(part))
         return [number for number in dict.fromkeys(found) if number in numbers]
 
     def split_by_number(self, logs: Logs, sent: Container[bytes]) -> tuple[Expectation, Logs]:
@@ -205,7 +209,7 @@ def _read_identity(identity: str, record: ConsumedRecord) -> bytes | None:
     elif isinstance(record.value, LongValue):
         return record.value.identities.get(identity)
     elif kind == _NUMBERS:
-        return b" ".join(_NUMBER.findall(record.value or b""))
+        return b" ".join(_numbers_in(record.value or b""))
     elif kind == "where":
         return b"" if re.search(name, as_text(record.value or b"")) else None
     elif kind == "json":
@@ -213,6 +217,13 @@ def _read_identity(identity: str, record: ConsumedRecord) -> bytes | None:
     else:
         found = record.value
     return found and shorten(found)
+
+
+def _numbers_in(data: bytes) -> list[bytes]:
+    """In Avro or Protobuf, the byte of a length or a tag beside a number may look like a further digit."""
+    if _BINARY.search(data):
+        return _NINE_DIGITS.findall(data)
+    return _NUMBER.findall(_ESCAPE.sub(b" ", data))
 
 
 def _json_field(value: bytes | None, path: str) -> bytes | None:

@@ -59,6 +59,12 @@ RUNS = {
     "two batches with one": (orders(f"[{A},{B}]", f"[{B},{C}]", no_duplicates=True), "violated: no-duplicates*"),
     "a number twice in a message": (orders(f"{A} {A}", f"{B} {C}", no_duplicates=True), HELD),
     "part of a longer number": (orders(f"{A}", f"1{B} {B}0", f"{C}"), B_IS_LOST),
+    "Avro with a byte that looks like a digit": (orders(f"\x00\x12{A}0", f"\x122{B}", f"\x12{C}"), HELD),
+    "escaped quotes": (orders(f"\\u0022{A}\\u0022", f"%22{B}%22", f"{C}"), HELD),
+    "a misspelt group": (
+        ConsumerRun(consumes=["in"], group="h").join(1).fetch(1).input(1, "a").commit(2, 1),
+        "unknown: *its `group` is 'h', but 'in' was read by g;*",
+    ),
     "the nanoseconds of a timestamp": (orders(f"{A} 12:00:00.{B}Z", f"{C}"), B_IS_LOST),
     "an output without a number": (orders("heartbeat 999999999", f"{A} {B} {C}"), HELD),
     "no output with a number": (orders("paid"), "unknown: *put {n} in a field*"),
