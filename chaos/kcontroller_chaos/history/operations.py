@@ -15,7 +15,8 @@ Besides the common fields, a step has those of its `f`:
 - `client-produce`: a `command`'s `produce`: `topic`, `value` (null for a tombstone), and `acks` if printed. Added by
   `ok`: `partition` and `offset` if printed.
 - `client-consume`: a `command`'s `consume`: `topic`, `value`.
-- `consumer-catch-up`: before schema 23, the wait for a `command` with `consumes`.
+- `consumer-catch-up`: the wait for a consumer at the end. Since schema 23, it is recorded only if it found the consumer
+  done or stalled.
 - `client-expect`: a `command`'s `expect`: `topic`, `value`.
 - `topic-read`: the final read of a `topic` that `consumes` or `expect` names, or of the lines of an entry's `command`.
   Added by `ok`: `logs`, each with `partition`, `start`, `end`, `doubt` (why it is incomplete), and the committed `records`
@@ -93,7 +94,7 @@ CLIENT_PRODUCE = "client-produce"
 CLIENT_CONSUME = "client-consume"
 """The `f` under which its `consume` steps are stored."""
 CATCH_UP = "consumer-catch-up"
-"""The `f` of the wait for a user's consumer, in runs before schema 23."""
+"""The `f` of the wait for a user's consumer."""
 EXPECT = "client-expect"
 """The `f` under which a user's client declares a message that must arrive."""
 TOPIC_READ = "topic-read"

@@ -13,6 +13,7 @@ from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed
+from kcontroller_chaos.history.operations import CATCH_UP
 from kcontroller_chaos.runner.watch import POLL_US, Watch
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
@@ -171,6 +172,9 @@ class ConsumerWaits:
 
         await self._until(have_arrived, limit_s, EXPECTED_POLL_US)
         await self._until(are_settled)  # those messages may be another consumer's input
+        for consumer in consumers:
+            if consumer.is_done or consumer.stalled_us < FOREVER:
+                self._recorder.invoke(consumer.name, 0, CATCH_UP, {}).ok()
 
     def _is_awaited(self, entry: Expectation) -> bool:
         logs = self._watch.logs

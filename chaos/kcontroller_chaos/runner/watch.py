@@ -66,6 +66,7 @@ class Watch:
     def start(self, tasks: Nursery) -> None:
         for name, follower in self.followers.items():
             follower.on_record = self.consumers.add_record
+            follower.on_removal = self.consumers.remove_output
             follower.on_blind = self.consumers.add_blindness
             self._tasks[name] = tasks.start(follower.follow(), name=f"follow {name}")
         if self.consumers.all:

@@ -35,11 +35,13 @@ REQUEST_S = 2.0
 STUCK_US = 5_000_000
 """A transaction that stays open for longer may hide the application's progress."""
 
+_Line = tuple[bytes, int]
+"""The identity of a sink's message, and which of its copies this is."""
 Identities = Callable[[ConsumedRecord], list[bytes]]
 
 
 class Follower(ABC):
-    """Calls `on_record` for each new message, and `on_blind` for each read that did not reach the end."""
+    """Reports each new message, each one that a sink no longer has, and each read that did not reach the end."""
 
     def __init__(self, name: str, clock: Clock, keep: Keep) -> None:
         self.name = name
@@ -54,6 +56,7 @@ class Follower(ABC):
         self.has_hung = False
         """Whether a read did not end in time."""
         self.on_record: Callable[[int, ConsumedRecord], None] = lambda t_us, record: None
+        self.on_removal: Callable[[str, bytes], None] = lambda name, identity: None
         self.on_blind: Callable[[int, str], None] = lambda t_us, name: None
 
     @abstractmethod
@@ -69,11 +72,10 @@ class Follower(ABC):
         await self._clock.sleep_us(min(max(POLL_US, IDLE_SHARE * took_us), MAX_POLL_US))
 
     def _add(self, t_us: int, key: Hashable, record: ConsumedRecord) -> None:
-        if key not in self._seen_us:
-            self._seen_us[key] = t_us
-            record = self._keep(record)
-            self.logs[record.partition].records.append(record)
-            self.on_record(t_us, record)
+        self._seen_us.setdefault(key, t_us)
+        record = self._keep(record)
+        self.logs[record.partition].records.append(record)
+        self.on_record(t_us, record)
 
     def _add_blindness(self) -> None:
         self.blind_us.append(self._clock.now_us())
@@ -123,7 +125,8 @@ class TopicFollower(Follower):
                     fetched = await source.fetch(reader.offset, max_wait_s=0)
                     t_us = t_us or self._clock.now_us()
                     for record in fetched.records:
-                        self._add(t_us, _place(record), record)
+                        if _place(record) not in self._seen_us:
+                            self._add(t_us, _place(record), record)
                     has_moved = fetched.next_offset > reader.offset
                     is_at_end = fetched.next_offset >= fetched.high_watermark
                     reader.offset = fetched.next_offset
@@ -166,13 +169,20 @@ class SinkFollower(Follower):
 
     async def follow(self) -> None:
         """The command may fail at first, until the application has created its table or its file."""
+        present: dict[_Line, ConsumedRecord] = {}
         while True:
             began_us = self._clock.now_us()
             output, problem = await self._run()
             if not problem:
                 t_us = self._clock.now_us()
-                for key, record in self._records(output):
-                    self._add(t_us, key, record)
+                earlier, present = present, dict(self._records(output))
+                for key in earlier:
+                    identity, copy = key
+                    if copy == 1 and key not in present:
+                        self.on_removal(self.name, identity)
+                for key, record in present.items():
+                    if key not in earlier:
+                        self._add(t_us, key, record)
                 self.read_us = began_us
             elif self.read_us:
                 self._add_blindness()
@@ -188,12 +198,12 @@ class SinkFollower(Follower):
         log.end = len(log.records)
         return {0: log}
 
-    def _records(self, output: bytes) -> list[tuple[Hashable, ConsumedRecord]]:
+    def _records(self, output: bytes) -> list[tuple[_Line, ConsumedRecord]]:
         """Returns the messages, each with a key that stays the same if its line moves or changes."""
         lines = list(filter(bytes.strip, output.splitlines()))
         self._known = {line: self._known.get(line) or self._split(line) for line in lines}
         copies = Counter[bytes]()
-        records: list[tuple[Hashable, ConsumedRecord]] = []
+        records: list[tuple[_Line, ConsumedRecord]] = []
         for identity, value in (message for line in lines for message in self._known[line]):
             copies[identity] += 1
             records.append(((identity, copies[identity]), self._record(len(records), value)))

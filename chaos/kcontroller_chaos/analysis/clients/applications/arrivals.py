@@ -281,9 +281,9 @@ class Arrivals:
                 excuse = excuses.get(finding.check)
                 if finding.kind == DECLARED and not finding.is_doubt:
                     excuse = f"in {entry.source!r} it ends on a tombstone or a repeat, which an application may drop"
-                if finding.check == NOTHING_UNEXPECTED and entry.where:
+                if finding.check == NOTHING_UNEXPECTED and not finding.is_doubt and entry.where:
                     finding = finding._replace(text=f"{finding.text}, or whose input does not match `where`")
-                if finding.check == NOTHING_UNEXPECTED and entry.command:
+                if finding.check == NOTHING_UNEXPECTED and not finding.is_doubt and entry.command:
                     finding = finding._replace(text=f"{finding.text}; its `command` must print no header or footer")
                 yield _doubt(finding.check, f"{finding.text}; {excuse}") if excuse else finding
         self.notes += check.omissions(requested)

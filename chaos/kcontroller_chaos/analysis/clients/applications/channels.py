@@ -129,6 +129,12 @@ class Channel:
         self.since_healing: set[bytes] = set()
         """The messages that it has handled since the last healing. Repeating one of those is no progress."""
 
+    def forget(self, identity: bytes) -> None:
+        if self.handled.pop(identity, None):
+            self.since_healing.discard(identity)
+            for lane, message in self.places.get(identity, ()):
+                insort(lane.pending, message)
+
     @property
     def has_match(self) -> bool:
         return any(lane.trail for lane in self.lanes.values())

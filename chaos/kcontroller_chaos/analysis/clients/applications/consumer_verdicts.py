@@ -194,7 +194,8 @@ class _Judge:
     def _violation(self, checks: int) -> Verdict | None:
         has_exited = self._consumer.has_exited
         stalls = {lane: lane.stall for lane in self._lanes if lane.stall and not self._was_flushed(lane, lane.stall)}
-        for lane in self._lanes if has_exited else stalls:
+        is_final = has_exited or self._consumer.had_its_time  # an output that the run has seen can be gone in the end
+        for lane in self._lanes if is_final else stalls:
             if self._passed[lane]:
                 return self._lost(lane, checks)
         for lane, stall in stalls.items():

@@ -14,7 +14,7 @@ from kcontroller_chaos.analysis.clients.applications.stored_logs import load_log
 from kcontroller_chaos.analysis.clients.records.commands import Application, applications
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import GROUP_SESSION_US, STEP_US
-from kcontroller_chaos.history.operations import CLIENT_CONSUME, OK, PRODUCE, TOPIC_READ, Operation
+from kcontroller_chaos.history.operations import CATCH_UP, CLIENT_CONSUME, OK, PRODUCE, TOPIC_READ, Operation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model import history as kinds
@@ -80,6 +80,13 @@ class Consumers:
                     for identity in identities:
                         if identity is not None:
                             consumer.add_input(t_us, channel, tp, record.offset, identity)
+
+    def remove_output(self, sink: str, identity: bytes) -> None:
+        """The message is due again. Only the live run calls it, because a replay has only what is left in the end."""
+        for consumer in self.all.values():
+            for channel in consumer.channels:
+                if channel.entry is not None and channel.entry.topic == sink:
+                    channel.forget(identity)
 
     def add_step(self, step: Operation) -> None:
         """Adds a `consume` step that is `ok`."""
@@ -195,6 +202,8 @@ def replay(history: History) -> tuple[Consumers, Logs]:
             numbers.add(as_bytes(step["n"]))
         elif step["f"] == CLIENT_CONSUME and step["type"] == OK and step["workload"] in consumers.all:
             moments.append((step["t_us"], partial(consumers.add_step, step)))
+        elif step["f"] == CATCH_UP and step["type"] == OK and step["workload"] in consumers.all:
+            consumers.all[step["workload"]].had_its_time = True
         elif step["f"] == TOPIC_READ and step["type"] == OK:
             topic = step["topic"]
             logs[topic] = load_logs(step)

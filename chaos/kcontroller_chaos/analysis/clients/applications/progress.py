@@ -49,6 +49,8 @@ class Progress:
         """The session timeout of its groups."""
         self.first_us: int | None = None
         self.stopped_us = FOREVER
+        self.had_its_time = False
+        """Whether the wait at the end found it done or stalled, so that more time would not have helped."""
         self.exited_copies = 0
         self.prints_steps = False
         self.restarts = 0

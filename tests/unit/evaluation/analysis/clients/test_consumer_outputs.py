@@ -44,6 +44,10 @@ def with_one_key():
 RUNS = {
     "sink in any order": (sink("c", "a", "b"), HELD),
     "sink without a row": (sink("a", "c"), "violated: *lost 1 message: the output of `cat rows` lacks 'b'*"),
+    "sink that dropped a row after the wait": (
+        sink("a", "c").step(5, "consumer-catch-up").stop(5),
+        "violated: *lost 1 message*lacks 'b'*",
+    ),
     "sink with a foreign row": (sink("a", "b", "c", "x"), "violated: nothing-unexpected*"),
     "sink in another form": (sink("1|a", "2|b", "3|c"), "unknown: no message in the output of `cat rows` matches*"),
     "sink that fails": (sink(doubt="exited with status 1"), "unknown: *exited with status 1"),
