@@ -30,7 +30,6 @@ from pytest_kcontroller.model.history import (
 from pytest_kcontroller.model.request_faults import FATAL
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock
-from pytest_kcontroller.runtime.timeouts import wait_while
 
 if TYPE_CHECKING:
     from kcontroller_chaos.runner.consumers import ConsumerWaits
@@ -41,8 +40,6 @@ EXIT_S = 60.0
 
 
 _ADDRESSES = ("bootstrap", "nodes", "security", "zk")
-LAST_READ_S = 5.0
-"""The time in which the run reads the last output of a process that has crashed, before KC_TIMEOUT_SCALE."""
 
 
 class _Application(NamedTuple):
@@ -147,14 +144,9 @@ class Applications:
         has_met_ready = bool(command.ready)  # the faults have waited for it
         if self.has_fault_begun and (has_met_ready or any(copy.activity.succeeded for copy in copies)):
             return True
-        if (watch := self._watch) is not None:
-            crashed_us = self._clock.now_us()
-            topics = [*sorted(watch.commands[workload].input_topics), *watch.commands[workload].outputs]
-
-            def is_unread() -> bool:
-                return not self._has_worked(workload) and not watch.has_read_since(crashed_us, topics)
-
-            await wait_while(is_unread, poll_s=0.1, timeout_s=scaled(LAST_READ_S))
+        if self._watch is not None and not self._has_worked(workload):  # the run may not have seen its output yet
+            application = self._watch.commands[workload]
+            await self._watch.wait_for_read([*sorted(application.input_topics), *application.outputs])
         return self._has_worked(workload)
 
     def _has_worked(self, workload: str) -> bool:

@@ -23,8 +23,11 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import WorkloadStarted
 from pytest_kcontroller.runtime.nursery import Nursery, wait_done
 from pytest_kcontroller.runtime.ports import Clock
+from pytest_kcontroller.runtime.timeouts import wait_while
 
 POLL_US = 100_000
+READ_S = 5.0
+"""The time in which a follower reads again, before KC_TIMEOUT_SCALE."""
 
 
 class Watch:
@@ -89,6 +92,11 @@ class Watch:
     def has_read_since(self, t_us: int, topics: Sequence[str]) -> bool:
         return all(self.followers[topic].read_us > t_us for topic in topics)
 
+    async def wait_for_read(self, topics: Sequence[str]) -> None:
+        """Waits until each has been read once more, but not for one that cannot be read."""
+        since_us = self._clock.now_us()
+        await wait_while(lambda: not self.has_read_since(since_us, topics), poll_s=0.05, timeout_s=scaled(READ_S))
+
     def has_output(self, workload: str) -> bool:
         followers = [self.followers[topic] for topic in self.commands[workload].outputs]
         return any(log.records for follower in followers for log in follower.logs.values())
@@ -98,6 +106,9 @@ class Watch:
         await self._store(SinkFollower)
 
     async def store_topics(self) -> None:
+        """Follows the inputs a moment longer, to tell a record that came late from one that the run has missed."""
+        inputs = sorted({topic for command in self.commands.values() for topic in command.input_topics})
+        await self.wait_for_read(inputs)
         await self._store(TopicFollower)
 
     async def _store(self, kind: type[Follower]) -> None:

@@ -124,8 +124,8 @@ class Channel:
         """The times of each output or step, by its message."""
         self.outputs = 0
         """The number of outputs or steps, with those that stand for no message."""
-        self.late: set[bytes] = set()
-        """The messages that were written only once the consumer was being stopped."""
+        self.late: dict[bytes, tuple[int, TopicPartition]] = {}
+        """When and where the run saw each message that appeared only once the consumer was being stopped."""
         self.since_healing: set[bytes] = set()
         """The messages that it has handled since the last healing. Repeating one of those is no progress."""
 

@@ -91,7 +91,7 @@ class _Judge:
         channel = self._channel
         too_early = {lane: self._consumer.too_early(lane) for lane in self._lanes}
         missing = _identities(self._missing.values())
-        not_due = (_identities(too_early.values()) | channel.late.difference(channel.handled)) - missing
+        not_due = (_identities(too_early.values()) | (channel.late.keys() - channel.handled.keys())) - missing
         checks = len(channel.places.keys() - not_due)
 
         verdict = self._verdict(checks)
@@ -99,7 +99,7 @@ class _Judge:
             f"{lane.partition} up to offset {early[-1].offset}" for lane, early in too_early.items() if early
         ]:
             verdict = verdict.except_for([f"{abridge(begins)}, because {self._consumer.name} began to read after that"])
-        if late := len(channel.late & not_due):
+        if late := len(channel.late.keys() & not_due):
             what = f"{pluralize(late, 'message')} of {channel.source!r} from after the wait for {self._consumer.name}"
             verdict = verdict.except_for([what])
         passed = len(_identities(self._passed.values()))
@@ -124,6 +124,8 @@ class _Judge:
             return Verdict.unknown(f"{self._who} {state}: {lacks}; {self._story(consumer.last_us)}{hint}")
         if is_late:
             return Verdict.unknown(self._explain_no_start())
+        if why := self._why_unfollowed():
+            return Verdict.unknown(why)
         if not checks:
             return Verdict.unknown(f"no record of {self._channel.source!r} was due for {self._who}")
         return Verdict.of(0 if consumer.shows_only_commits(self._channel) else checks)
@@ -153,6 +155,16 @@ class _Judge:
             if channel.entry.by_number:
                 remedy = "put {n} in a field that the service passes on as text"
             return f"no message in {self._output} matches a record of {channel.source!r}; {remedy}"
+        return ""
+
+    def _why_unfollowed(self) -> str:
+        """Nothing has waited for a record that only the final read returned."""
+        channel = self._channel
+        final_us = self._run.consumers.final_reads_us.get(channel.source, FOREVER)
+        for identity, (seen_us, tp) in channel.late.items():
+            if seen_us >= final_us and identity not in channel.handled:
+                what = f"{self._who} lacks a record of {tp}, which the run could not follow"
+                return f"{what}: the partition was unreadable, or was added during the run"
         return ""
 
     def _why_unreadable_alternative(self) -> str:

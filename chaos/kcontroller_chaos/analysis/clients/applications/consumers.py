@@ -14,7 +14,7 @@ from kcontroller_chaos.analysis.clients.applications.stored_logs import load_log
 from kcontroller_chaos.analysis.clients.records.commands import Application, applications
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import GROUP_SESSION_US, STEP_US
-from kcontroller_chaos.history.operations import CATCH_UP, CLIENT_CONSUME, OK, PRODUCE, TOPIC_READ, Operation
+from kcontroller_chaos.history.operations import CATCH_UP, CLIENT_CONSUME, INVOKE, OK, PRODUCE, TOPIC_READ, Operation
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model import history as kinds
@@ -44,6 +44,8 @@ class Consumers:
         """The session timeout of each group whose members were seen to join."""
         self.fetched: set[str] = set()
         """The topics from which a user's client has fetched."""
+        self.final_reads_us: dict[str, int] = {}
+        """In a replay, when the final read of each topic began."""
         self.generations: dict[tuple[str, int], int] = {}
         """When each generation of a group began."""
         self.groups = defaultdict[str, set[str]](set)
@@ -204,6 +206,8 @@ def replay(history: History) -> tuple[Consumers, Logs]:
             moments.append((step["t_us"], partial(consumers.add_step, step)))
         elif step["f"] == CATCH_UP and step["type"] == OK and step["workload"] in consumers.all:
             consumers.all[step["workload"]].had_its_time = True
+        elif step["f"] == TOPIC_READ and step["type"] == INVOKE:
+            consumers.final_reads_us[step["topic"]] = step["t_us"]
         elif step["f"] == TOPIC_READ and step["type"] == OK:
             topic = step["topic"]
             logs[topic] = load_logs(step)

@@ -68,7 +68,7 @@ class Progress:
 
     def add_input(self, t_us: int, channel: Channel, tp: TopicPartition, offset: int, identity: bytes) -> None:
         if t_us > self.stopped_us:
-            channel.late.add(identity)
+            channel.late[identity] = t_us, tp
             return
         if tp.partition not in channel.lanes:
             channel.lanes[tp.partition] = Lane(tp, self.positions[str(tp)])

@@ -66,6 +66,10 @@ PATIENCE = {
     "in time": (killed().output(87, "b"), HELD),
     "too late": (killed().output(89, "b"), STALLED),
     "never": (killed(), STALLED),
+    "a record that only the final read returned": (
+        working().step(405, "topic-read", "final", type="invoke", topic="in").input(406, "b", partition=1),
+        "unknown: *lacks a record of in-1, which the run could not follow*",
+    ),
     "a pause after it has rejoined": (killed().fetch(56, 1).output(96, "b"), HELD),
     "only its first fetch counts": (killed().fetch(56, 1).fetch(100, 1).output(140, "b"), STALLED),
     "the run ends first": (killed().stop(87), WORKING),
