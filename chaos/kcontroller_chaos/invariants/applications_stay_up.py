@@ -80,6 +80,7 @@ def _describe(history: History, crash: WorkloadCrashedLine) -> str:
     ending = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
     output = f"its last output: {' | '.join(crash['output'])}" if crash["output"] else "it printed nothing"
     name = crash["workload"]
-    who = f"copy {crash['copy']} of the workload {applications(history)[name].describe(name)}"
+    application = applications(history).get(name)
+    who = f"copy {crash['copy']} of the workload {name if application is None else application.describe(name)}"
     when = f"at {seconds(t_us)}, {describe_faults(history, t_us, t_us)}"
     return f"{who} {ending} {when}; {output}"

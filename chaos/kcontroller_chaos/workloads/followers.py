@@ -211,13 +211,13 @@ class SinkFollower(Follower):
 
     def _split(self, line: bytes) -> list[tuple[bytes, bytes]]:
         """A line with several numbers, such as a JSON array, is a message for each."""
-        identities = self._identities(self._record(0, line))
-        if len(identities) > 1:
-            return [(identity, identity) for identity in identities]
+        found = self._identities(self._record(0, line))
+        if len(found) > 1:
+            return [(identity, identity) for identity in found]
         masked = mask_bytes(line)
-        if masked != line and self._identities(self._record(0, masked)) == identities:  # a guess may be wrong
+        if masked != line and self._identities(self._record(0, masked)) == found:  # a guess may be wrong
             line = masked
-        return [(identities[0] if identities else line, line)]
+        return [(found[0] if found else line, line)]
 
     def _record(self, offset: int, value: bytes) -> ConsumedRecord:
         return ConsumedRecord(

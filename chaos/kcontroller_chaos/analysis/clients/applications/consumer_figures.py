@@ -18,7 +18,7 @@ def consumer_counts(run: ConsumerVerdicts) -> dict[str, Any]:
     if not consumers:
         return {}
     counts = _step_counts(run) if any(consumer.application.consumes for consumer in consumers) else {}
-    if any(consumer.first_us is None for consumer in consumers):
+    if not run.has_times or any(consumer.first_us is None for consumer in consumers):
         return counts | dict.fromkeys(CONSUMER_FIGURES)
 
     recoveries_s: dict[str, float | None] = {}

@@ -65,6 +65,7 @@ def combine(verdicts: Sequence[Verdict], idle: str) -> Verdict:
 class ConsumerVerdicts:
     def __init__(self, history: History) -> None:
         self.consumers, self.logs = replay(history)
+        self.has_times = history.schema >= FIRST_SCHEMA
         self.all = []
         for consumer in self.consumers.all.values():
             for channel in filter(consumer.is_checked, consumer.channels):
@@ -132,8 +133,6 @@ class _Judge:
 
     def _why_unreadable(self) -> str:
         channel = self._channel
-        if self._history.schema < FIRST_SCHEMA:
-            return "the run did not record the progress of its consumers"
         logs = self._run.logs.get(channel.source)
         if not logs or self._consumer.stopped_us == FOREVER:
             return f"the run ended before it had read {channel.source!r}"
@@ -162,7 +161,7 @@ class _Judge:
         channel = self._channel
         final_us = self._run.consumers.final_reads_us.get(channel.source, FOREVER)
         for identity, (seen_us, tp) in channel.late.items():
-            if seen_us >= final_us and identity not in channel.handled:
+            if self._run.has_times and seen_us >= final_us and identity not in channel.handled:
                 what = f"{self._who} lacks a record of {tp}, which the run could not follow"
                 return f"{what}: the partition was unreadable, or was added during the run"
         return ""

@@ -9,6 +9,7 @@ from operator import itemgetter
 
 from kcontroller_chaos.analysis.clients.applications.expectation import Logs, as_bytes
 from kcontroller_chaos.analysis.clients.applications.logs import Log
+from kcontroller_chaos.analysis.clients.applications.older_runs import conclude, date_logs
 from kcontroller_chaos.analysis.clients.applications.progress import Faults, Progress
 from kcontroller_chaos.analysis.clients.applications.stored_logs import load_logs
 from kcontroller_chaos.analysis.clients.records.commands import Application, applications
@@ -212,9 +213,12 @@ def replay(history: History) -> tuple[Consumers, Logs]:
             topic = step["topic"]
             logs[topic] = load_logs(step)
             moments += [(t_us, partial(consumers.add_blindness, t_us, topic)) for t_us in step.get("blind_us", ())]
-            for log in logs[topic].values():
-                seen = zip(log.seen_us, log.records, strict=False)  # older runs have no times
-                moments += [(t_us, partial(consumers.add_record, t_us, record)) for t_us, record in seen]
+    is_older = history.schema < FIRST_SCHEMA
+    if is_older:
+        date_logs(history, logs, {topic for one in consumers.all.values() for topic in one.application.input_topics})
+    for log in (log for partitions in logs.values() for log in partitions.values()):
+        seen = zip(log.seen_us, log.records, strict=False)
+        moments += [(t_us, partial(consumers.add_record, t_us, record)) for t_us, record in seen]
     for event in history.of(*consumers.handlers):
         moments.append((event["t_us"], partial(consumers.handlers[event["kind"]], event)))
 
@@ -224,4 +228,6 @@ def replay(history: History) -> tuple[Consumers, Logs]:
             consumers.advance(t_us)
             read_us = t_us
         add()
+    for consumer in consumers.all.values() if is_older else ():
+        conclude(consumer, consumers.faults.healed_us, read_us)
     return consumers, logs
