@@ -37,7 +37,7 @@ STUCK_US = 5_000_000
 
 _Line = tuple[bytes, int]
 """The identity of a sink's message, and which of its copies this is."""
-Identities = Callable[[ConsumedRecord], list[bytes]]
+Identify = Callable[[ConsumedRecord], list[bytes]]
 
 
 class Follower(ABC):
@@ -157,10 +157,10 @@ class SinkFollower(Follower):
     """Runs the `command` of an `expect` entry again and again. Each line of its output is a record of one partition."""
 
     def __init__(
-        self, name: str, clock: Clock, keep: Keep, launch: Launch, timeout_s: float, identities: Identities
+        self, name: str, clock: Clock, keep: Keep, launch: Launch, timeout_s: float, identify: Identify
     ) -> None:
         super().__init__(name, clock, keep)
-        self._identities = identities
+        self._identify = identify
         self._known: dict[bytes, list[tuple[bytes, bytes]]] = {}
         """For each line of the last read: its messages, each with its identity."""
         self._launch = launch
@@ -211,13 +211,13 @@ class SinkFollower(Follower):
 
     def _split(self, line: bytes) -> list[tuple[bytes, bytes]]:
         """A line with several numbers, such as a JSON array, is a message for each."""
-        found = self._identities(self._record(0, line))
-        if len(found) > 1:
-            return [(identity, identity) for identity in found]
+        identities = self._identify(self._record(0, line))
+        if len(identities) > 1:
+            return [(identity, identity) for identity in identities]
         masked = mask_bytes(line)
-        if masked != line and self._identities(self._record(0, masked)) == found:  # a guess may be wrong
+        if masked != line and self._identify(self._record(0, masked)) == identities:  # a guess may be wrong
             line = masked
-        return [(found[0] if found else line, line)]
+        return [(identities[0] if identities else line, line)]
 
     def _record(self, offset: int, value: bytes) -> ConsumedRecord:
         return ConsumedRecord(

@@ -54,7 +54,7 @@ NOT_DRAWN = {
         "campaign.delay_s",
         "campaign.allow_overlap",
     },
-    "sim ignores it": {"cluster.kafka_release"},
+    "sim ignores it": {"cluster.kafka_release", "campaign.restarts_wait"},
     "Kafka's controller may be elected again": {"kind failover_within"},
 }
 """The reason why each of these names is never drawn."""
