@@ -29,6 +29,7 @@ NOT_DRAWN = {
         *(f"thresholds.{limit.name}" for limit in LIMITS if limit.program),
         *("thresholds.max_respawns", "thresholds.max_unexplained_respawns"),
         "target workload",
+        "campaign.restarts_wait",
         *(f"command.{key.name}" for key in COMMAND),
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),
         "kind healthy_after_healing",
@@ -54,7 +55,7 @@ NOT_DRAWN = {
         "campaign.delay_s",
         "campaign.allow_overlap",
     },
-    "sim ignores it": {"cluster.kafka_release", "campaign.restarts_wait"},
+    "sim ignores it": {"cluster.kafka_release"},
     "Kafka's controller may be elected again": {"kind failover_within"},
 }
 """The reason why each of these names is never drawn."""
