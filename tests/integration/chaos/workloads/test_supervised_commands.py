@@ -16,7 +16,7 @@ from kcontroller_chaos.runner.run import Options, RunResult, run_once
 pytestmark = pytest.mark.slow
 
 HEAD = """
-campaign = {name = "supervised", duration_s = 2}
+campaign = {name = "supervised", duration_s = 4}
 cluster = {nodes = 1}
 topics = [{name = "orders", replicas = [[0]]}]
 """
