@@ -12,7 +12,7 @@ its records instead. Without `expect`, it is unknown if all its sends after the 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse
@@ -23,12 +23,13 @@ from kcontroller_chaos.analysis.clients.applications.activity import (
     activities,
     relayed_activity,
 )
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import combine
 from kcontroller_chaos.analysis.clients.applications.recovery import Recovery
 from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.faults import FaultPeriod, all_attempts, all_fault_periods
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US, IN_FLIGHT_US
-from kcontroller_chaos.checking import LIVENESS, Outcome, Verdict
+from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.effects import Exit
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.typed import WorkloadExitedLine
@@ -78,17 +79,7 @@ class ProducersRecover(Invariant):
         verdicts = [*_check_copies(history, copies), *_check_traffic(history)]
         if history.schema >= FOLLOWING_SCHEMA:
             verdicts = [*_check_early_exits(history, copies), *verdicts, *_check_starts(history, copies)]
-        return _combine(verdicts)
-
-
-def _combine(verdicts: list[Verdict]) -> Verdict:
-    checks = sum(verdict.checks for verdict in verdicts)
-    unchecked = [note for verdict in verdicts for note in verdict.unchecked]
-    for outcome in (Outcome.VIOLATED, Outcome.UNKNOWN):
-        if found := [verdict for verdict in verdicts if verdict.verdict == outcome]:
-            more = f" (and {len(found) - 1} more)" if len(found) > 1 else ""
-            return replace(found[0], checks=checks, seen=found[0].seen + more).except_for(unchecked)
-    return Verdict.of(checks, "no `command` without declared input produced during a fault").except_for(unchecked)
+        return combine(verdicts, "no `command` without declared input produced during a fault")
 
 
 def _copy(history: History, workload: str, copy: int, activity: Activity) -> _Producer:
