@@ -220,6 +220,8 @@ class _Judge:
 
     def _was_flushed(self, lane: Lane, stall: Stall) -> bool:
         """Whether it wrote all the rest when the run stopped it, as a sink does that waits for a full batch."""
+        if self._consumer.restarted_us >= stall.t_us:  # the next process did that
+            return False
         handled_us = self._channel.handled.get(stall.waiting.identity) or [FOREVER]
         return not self._missing[lane] and handled_us[0] > self._consumer.stopped_us
 

@@ -54,6 +54,7 @@ class Progress:
         self.exited_copies = 0
         self.prints_steps = False
         self.restarts = 0
+        self.restarted_us = 0
         self._restarts_at_progress = 0
         self._is_rejoining = False
         self._rested_us = 0
@@ -129,6 +130,7 @@ class Progress:
             self.rest(t_us)
             self._is_rejoining = True
         self.restarts += 1
+        self.restarted_us = t_us
 
     def add_fetch(self, t_us: int, partition: str, offset: int) -> None:
         """Adds a connection's first fetch. A restarted consumer may repeat a long pause once it has its partitions."""

@@ -66,6 +66,7 @@ PATIENCE = {
     "in time": (killed().output(87, "b"), HELD),
     "too late": (killed().output(89, "b"), STALLED),
     "never": (killed(), STALLED),
+    "its successor finishes during the stop": (killed().fault(100, 101).stop(102).output(103, "b"), STALLED),
     "a record that only the final read returned": (
         working().step(405, "topic-read", "final", type="invoke", topic="in").input(406, "b", partition=1),
         "unknown: *lacks a record of in-1, which the run could not follow*",
