@@ -19,6 +19,8 @@ from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.cluster.reports import status_of
 from pytest_kcontroller.cluster.usage_errors import not_responding
+from pytest_kcontroller.infra.supervision.fork_server import NODE
+from pytest_kcontroller.infra.supervision.processes import prestart_fork_server
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.node.control import ControlClient, ControlError
 from pytest_kcontroller.node.settings import NodeSettings
@@ -63,7 +65,7 @@ class BuiltinNode(SupervisedNode):
     @property
     def _spec(self) -> ProcessSpec:
         # -P: a file in the working directory must not shadow a module.
-        command = [self._python, "-P", "-m", "pytest_kcontroller.node", str(self._settings_file)]
+        command = [self._python, "-P", "-m", NODE, str(self._settings_file)]
         return ProcessSpec(command=command, log=self.log, builtin=True)
 
     def _prepare(self) -> None:
@@ -115,6 +117,10 @@ class BuiltinNodes(NodeKind[BuiltinNode]):
     def __init__(self, context: NodeContext) -> None:
         super().__init__(context)
         self.capabilities = support.BUILTIN_IN_DOCKER if self._host.containers else support.BUILTIN_LOCAL
+
+    async def prepare(self) -> None:
+        if not self._host.containers:
+            prestart_fork_server(NODE)
 
     def providers(self) -> Sequence[object]:
         return (NodeControl(self.nodes),)

@@ -42,8 +42,7 @@ async def try_release(version: str) -> tuple[float, Path]:
                 await broker.start()
                 await _until_controller(str(zookeeper.address))
                 elapsed_s = asyncio.get_running_loop().time() - began
-                if settings.classes.write_timeout_s:
-                    await broker.stop()  # caches its classes, which a cluster's brokers only read
+                await settings.classes.archive_if_listed()
                 return elapsed_s, jars
             finally:
                 await broker.kill()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.jvm.environment import OPTIONS_NOTICE, jvm_environment
-from pytest_kcontroller.infra.kafka.broker import JVM
+from pytest_kcontroller.infra.kafka.broker import JVM, kafka_classes
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
@@ -51,8 +51,10 @@ class Tool:
         log_config = directory / "log4j.properties"
         output_file = directory / "output"
         log_config.write_text("log4j.rootLogger=OFF\n", encoding="utf-8")
-        jvm = (*JVM, "-Xmx256m", f"-Dlog4j.configuration={log_config.as_uri()}")
-        command = [str(self.java), *jvm, "-cp", f"{self.jars}/*", main_class(self.name, self.jars), *arguments]
+        classpath = f"{self.jars}/*"
+        classes = kafka_classes(self.java, classpath).mapping
+        jvm = (*JVM, "-Xmx256m", *classes, f"-Dlog4j.configuration={log_config.as_uri()}")
+        command = [str(self.java), *jvm, "-cp", classpath, main_class(self.name, self.jars), *arguments]
         process = await Supervised.start(
             self.name, command, log=output_file, cwd=directory, env=jvm_environment(), cleanup=[directory]
         )

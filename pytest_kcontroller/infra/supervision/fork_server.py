@@ -6,7 +6,8 @@ standard streams that `python [-P] -m MODULE ...` would have.
 
 FD is a socket. A request is an eight-byte length, a JSON object (`command`, `cwd`, `cleanup`, and `environment` with
 the differences from this process's) and three descriptors: OWNER_FD, STATUS_FD and the log. There is no response; the
-supervisor reports on STATUS_FD. This process exits at end of file, and its forks keep running.
+supervisor reports on STATUS_FD. A request without descriptors only prepares for its command. This process exits at end of
+file, and its forks keep running.
 """
 
 from __future__ import annotations
@@ -22,21 +23,27 @@ import runpy
 import signal
 import socket
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.infra.supervision.supervisor import supervise
 
 PRELOADED = (
-    "pytest_kcontroller.node.process",
-    "pytest_kcontroller.runtime.process_exit",
     "encodings.idna",  # imported by the first connection to a host
     "pytest_kcontroller.infra.zookeeper.relay",
     "pytest_kcontroller.infra.zookeeper.handshake",
     "pytest_kcontroller.infra.toxiproxy.api",
 )
 """Modules to import before forking. If an import fails here, the program that needs it logs the error."""
+NODE = "pytest_kcontroller.node"
+KAFKA_RELAY = "pytest_kcontroller.infra.kafka_relay.server"
+PRELOADED_FOR = {
+    NODE: (f"{NODE}.process", "pytest_kcontroller.runtime.process_exit"),
+    KAFKA_RELAY: ("pytest_kcontroller.infra.kafka_relay.connection", "pytest_kcontroller.runtime.real"),
+}
+"""Modules that wait for the first request for their program, because a cluster needs only one of the two."""
 HEADER = 8
 DESCRIPTORS = 3
 
@@ -44,30 +51,35 @@ DESCRIPTORS = 3
 def main(fd: int) -> None:
     """Serves requests until end of file. In a fork, it ends as the program's main module does."""
     with socket.socket(fileno=fd) as requests:
-        _prepare()
+        _preload(PRELOADED)
+        _freeze()
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # lets the kernel reap supervisors
-        gc.collect()
-        gc.freeze()  # keeps unmodified pages shared
         request = _fork_per_request(requests)
     if request is not None:
         _supervise(*request)
 
 
-def _prepare() -> None:
-    """Does the shared start-up work. Third-party plugins are left to each node, as they may start threads or hang."""
-    path = list(sys.path)
-    for module in PRELOADED:
+def _preload(modules: Iterable[str]) -> None:
+    for module in modules:
         with contextlib.suppress(Exception):
             importlib.import_module(module)
-    with contextlib.suppress(Exception):
-        from pytest_kcontroller.plugin.manager import prepare_plugins
 
-        prepare_plugins()
+
+@cache
+def _prepare(program: str) -> None:
+    """Does the shared start-up work. Third-party plugins are left to each node, as they may start threads or hang."""
+    path = list(sys.path)
+    _preload(PRELOADED_FOR[program])
+    if program == NODE:
+        with contextlib.suppress(Exception):
+            from pytest_kcontroller.plugin.manager import prepare_plugins
+
+            prepare_plugins()
     sys.path[:] = path  # loading plugins adds the first program's import path, and each fork has its own
-    _keep_imported()
+    _freeze()
 
 
-def _keep_imported() -> None:
+def _freeze() -> None:
     """Keeps the imported modules from ever being freed.
 
     Python tears down every module at exit, which makes a fork copy most of its shared pages and costs more than a
@@ -75,12 +87,17 @@ def _keep_imported() -> None:
     """
     namespaces = [dict(getattr(module, "__dict__", ())) for module in list(sys.modules.values())]
     ctypes.pythonapi.Py_IncRef(ctypes.py_object(namespaces))
+    gc.collect()
+    gc.freeze()  # keeps unmodified pages shared
 
 
 def _fork_per_request(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | None:
     """Forks once per request. Returns the request in each fork, and None in this process at end of file."""
     for request, descriptors in _read_requests(requests):
-        if os.fork() == 0:
+        for program in PRELOADED_FOR:
+            if program in request["command"]:
+                _prepare(program)
+        if descriptors and os.fork() == 0:
             return request, descriptors
         for descriptor in descriptors:
             os.close(descriptor)

@@ -71,11 +71,11 @@ def fork(
     return False
 
 
-def prestart(env: Mapping[str, str]) -> None:
-    """Starts the fork server early, so that its imports overlap with other start-up work."""
+def prestart(env: Mapping[str, str], modules: Sequence[str]) -> None:
+    """Starts the fork server early, so that its imports for these programs overlap with other start-up work."""
     if _can_fork(env):
         with _lock, suppress(OSError):
-            _server(env)
+            _server(env).send(json.dumps({"command": modules}).encode(), [])
 
 
 def discard_server() -> None:

@@ -381,9 +381,9 @@ async def start_guard(
     return guard, write, await _reader(status_read, write, guard.wait)
 
 
-def prestart_fork_server() -> None:
+def prestart_fork_server(*modules: str) -> None:
     """Starts the fork server ahead of the first `Supervised.start(forkable=True)`."""
-    prestart(_environment(None))
+    prestart(_environment(None), modules)
 
 
 @contextlib.contextmanager

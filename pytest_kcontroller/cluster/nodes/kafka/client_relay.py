@@ -16,12 +16,12 @@ from pytest_kcontroller.cluster.network.links import USER_PLANE
 from pytest_kcontroller.cluster.nodes.base import NodeContext
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.kafka.security import Security
+from pytest_kcontroller.infra.supervision.fork_server import KAFKA_RELAY
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.request_faults import RequestRule
 from pytest_kcontroller.utils.text import int_or_none
 
-MODULE = "pytest_kcontroller.infra.kafka_relay.server"
 STOP_S = 2.0
 GROUP_SESSION = "group.consumer.session.timeout.ms"
 
@@ -40,7 +40,7 @@ class ClientRelay(capabilities.ClientRelay):
         context = self._context
         directory = context.cluster.directory
         log = directory / "logs" / "client-relay.log"
-        arguments = [MODULE, str(self._socket), str(directory / "history"), context.run_start.encode()]
+        arguments = [KAFKA_RELAY, str(self._socket), str(directory / "history"), context.run_start.encode()]
         self._process = await start_module(spawn_locally, "the client relay", arguments, log, self._socket.exists)
         context.monitor.watch("the client relay has exited", log.name, describe_exit(self._process))
         if session_ms := int_or_none(str(context.cluster.settings.config.get(GROUP_SESSION))):
