@@ -97,7 +97,7 @@ asyncio.run(release_jars(sys.argv[1], KafkaJarPaths.of()))' "$1"
 # As by a user who has only pip.
 fetch_kafka_with_jgo() { PATH=$work/nothing fetch_kafka 2.8.2; }
 
-# The smoke test writes the class archive, which nearly halves the CPU time of each later broker's start.
+# The smoke test writes the class archive, which halves the CPU time of each later broker's start.
 install_kafka() {
   fetch_kafka 3.9.1
   if $all; then

@@ -45,11 +45,11 @@ jobs:
           python-version: "3.15"
       - run: pip install "${WHEEL}[process]"
       - run: pip install . # your plugin, which its entry point loads
-      - uses: actions/cache@v6 # the downloaded jars of ZooKeeper and Kafka
+      - uses: actions/cache@v6 # the jars of ZooKeeper and Kafka, and the archives of their classes
         with:
-          path: ~/.cache/pytest-kcontroller/kafka
-          key: jars-${{ github.job }}-${{ hashFiles('_vendor/*.whl', '**/*.toml') }}
-          restore-keys: jars-${{ github.job }}-
+          path: ~/.cache/pytest-kcontroller
+          key: kcontroller-${{ github.job }}-${{ github.run_id }} # always new, because a later job may add an archive
+          restore-keys: kcontroller-${{ github.job }}-
       - name: real processes
         run: >-
           kcontroller campaign run $PROCESS_CAMPAIGNS
@@ -88,11 +88,11 @@ jobs:
           python-version: "3.15"
       - run: pip install "${WHEEL}[process,testing]"
       - run: pip install . # your plugin, which its entry point loads
-      - uses: actions/cache@v6 # the downloaded jars of ZooKeeper and Kafka
+      - uses: actions/cache@v6 # the jars of ZooKeeper and Kafka, and the archives of their classes
         with:
-          path: ~/.cache/pytest-kcontroller/kafka
-          key: jars-${{ github.job }}-${{ hashFiles('_vendor/*.whl', '**/*.toml') }}
-          restore-keys: jars-${{ github.job }}-
+          path: ~/.cache/pytest-kcontroller
+          key: kcontroller-${{ github.job }}-${{ github.run_id }} # always new, because a later job may add an archive
+          restore-keys: kcontroller-${{ github.job }}-
       - name: test
         run: >-
           pytest --junitxml=tests.xml

@@ -128,7 +128,7 @@ def test_release_option_needs_its_backend(command: str, capsys: pytest.CaptureFi
 
 def test_internal_topics_fit_the_cluster() -> None:
     values = ["".join(internal_topic_settings(brokers, {}).values()) for brokers in (1, 2, 3, 5)]
-    assert values == ["11111", "22121", "33232", "33232"]
+    assert values == ["11111333", "22121333", "33232333", "33232555"]
     single = internal_topic_settings(3, {"transaction.state.log.replication.factor": "1"})
     assert single["transaction.state.log.min.isr"] == "1"
 
