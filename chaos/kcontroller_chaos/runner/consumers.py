@@ -109,6 +109,7 @@ class ConsumerWaits:
         def has_worked(healed_us: int) -> bool:
             return consumer.has_worked_since(healed_us, self._clock.now_us())
 
+        self._feed.poll()
         self._watch.update()
         while faults.healed_us is not None and faults.healed_us != awaited_us:  # a further fault may come meanwhile
             awaited_us = faults.healed_us
@@ -138,6 +139,8 @@ class ConsumerWaits:
 
     async def wait_for_input(self, healed_us: int) -> None:
         """Lets the input go on after the last healing, until each partition has a record from after it."""
+        self._feed.poll()
+        self._watch.update()  # the healing may have been a moment ago
         inputs = {topic for consumer in self._consumers.all.values() for topic in consumer.application.input_topics}
         if not inputs or self._consumers.faults.healed_us is None:
             return
