@@ -96,6 +96,7 @@ nav:
           - 2-other-uses/zookeeper-guide.md
           - 2-other-uses/zookeeper-reference.md
       - Kafka applications:
+          - 2-other-uses/drills.md
           - 2-other-uses/kafka-records.md
           - 2-other-uses/kafka-releases.md
       - Your own service:

@@ -26,6 +26,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any, Protocol
 
 import pluggy
@@ -42,6 +43,7 @@ __all__ = [
     "hookimpl",
     "hookspec",
     "kcontroller_assignment_strategies",
+    "kcontroller_drills",
     "kcontroller_faults",
     "kcontroller_figures",
     "kcontroller_invariants",
@@ -211,6 +213,19 @@ def kcontroller_workloads() -> Sequence[type]:  # type: ignore[empty-body]
         @hookimpl
         def kcontroller_workloads():
             return [WatchController]
+    """
+
+
+@hookspec
+def kcontroller_drills() -> Sequence[str | Path]:  # type: ignore[empty-body]
+    """Registers drills: files with a `[drill]` and its faults, which every campaign with `[drills]` then runs.
+
+    Called when such a campaign is prepared. Takes no arguments. Returns the paths of the files. An invalid file or an
+    exception becomes a usage error (status 2).
+
+        @hookimpl
+        def kcontroller_drills():
+            return [Path(__file__).with_name("slow-link.toml")]
     """
 
 

@@ -30,6 +30,7 @@ from pytest_kcontroller.utils.variables import variable_notes
 __all__ = ["exit_status_of", "main"]
 
 GROUPS = {
+    "Your Kafka application": ("campaigns", "drill"),
     "Chaos campaigns": ("campaigns", "campaign report hunt replay shrink compare pack"),
     "Your own controller": ("campaigns", "conform"),
     "Setup": ("environment", "doctor up"),
@@ -49,6 +50,7 @@ CHECKING_COMMANDS = ("doctor", "gc", "run-selector")
 
 _SIMULATE = f"simulate a cluster with `pytest {SIM_OPTION}`"
 POSIX_COMMANDS = {
+    "drill": "run it on Linux",
     "up": _SIMULATE,
     "node": _SIMULATE,
     "runner": _SIMULATE,

@@ -32,6 +32,7 @@ def report_progress(line: str) -> None:
     """Prints a line. A closed stderr is ignored."""
     with suppress(OSError, ValueError):
         if _uncaptured:
-            os.write(_uncaptured[-1], f"kcontroller: {line}\n".encode(errors="replace"))
+            clear = "\r\x1b[K" if os.isatty(_uncaptured[-1]) else ""  # a parent may be showing its own progress
+            os.write(_uncaptured[-1], f"{clear}kcontroller: {line}\n".encode(errors="replace"))
         else:
             print(f"kcontroller: {line}", file=sys.stderr, flush=True)

@@ -128,3 +128,7 @@ WITH_GROUP = (
     "AddOffsetsToTxn",
     "TxnOffsetCommit",
 )
+
+
+ANY_GROUP = "*"
+"""In the target `coordinator-of:GROUP`, the group that the user's clients have, whatever its name."""

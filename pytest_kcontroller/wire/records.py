@@ -222,6 +222,7 @@ def build_batch(
     base_sequence: int = -1,
     base_offset: int = 0,
     leader_epoch: int = -1,
+    transactional: bool = False,
 ) -> bytes:
     """Returns an uncompressed batch with one record per value. Raises ValueError if there is no value.
 
@@ -231,9 +232,9 @@ def build_batch(
     if not (count := len(values)):
         raise ValueError("a batch needs at least one record")
     newest_ms = timestamp_ms + max(delays_ms, default=0)
-    parts = [
-        _CHECKED_HEADER.pack(0, count - 1, timestamp_ms, newest_ms, producer_id, producer_epoch, base_sequence, count)
-    ]
+    attributes = _TRANSACTIONAL if transactional else 0
+    producer = (producer_id, producer_epoch, base_sequence)
+    parts = [_CHECKED_HEADER.pack(attributes, count - 1, timestamp_ms, newest_ms, *producer, count)]
     tail = _encode_headers(headers)
     for delta, (key, value) in enumerate(zip([None] * count if keys is None else keys, values, strict=True)):
         if record_headers:

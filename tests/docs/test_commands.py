@@ -34,6 +34,8 @@ ONLY_PARSED = {
     r"^(doctor|gc)\b": "it inspects or changes the whole machine",
     r"^(up|node) ": "it runs until it is stopped",
     r"^runner ": "it pulls an image, and installs from a package index",
+    r"^drill --input ": "it runs the reader's service on Kafka's brokers",
+    r"^drill --save ": "it needs the reader's service",
     r"^report ": "it needs earlier runs, and starts Spark",
     r"^(pack|replay|shrink) runs": "it needs earlier runs",
     r"^hunt |^plugins check |--shard ": "it tries hundreds of seeds or inputs",

@@ -26,6 +26,7 @@ from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.placement import needs_peer_proxies
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._applications import ApplicationFault
 from kcontroller_chaos.faults._requests import RequestFault
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
@@ -57,7 +58,8 @@ NEEDS_PRODUCER = "produce_error"
 PROGRAMS_ONLY = "only with `[system]`"
 """These clusters have brokers. tests/integration/system/test_zookeeper_events.py runs such a fault."""
 CLIENTS_ONLY = "only with a user's client"
-"""These clusters have none. tests/integration/kafka/requests runs such faults."""
+"""These clusters have none. tests/integration/kafka runs such faults."""
+ON_CLIENTS = (RequestFault, ApplicationFault)
 PROMPT_S = 3
 """The table omits a fault that every supporting backend observes within this time."""
 SLOT_S = 4
@@ -110,7 +112,7 @@ def unsupported(backend: Backend) -> dict[str, str]:
     """Maps each unsupported KIND[:MODE] to the capabilities that the backend lacks, or to another reason."""
     lacks = {name: [need.name for need in fault.needs if need in backend.lacks] for name, fault in FAULTS.items()}
     for_programs = {name: PROGRAMS_ONLY for name, fault in FAULTS.items() if fault.needs_program}
-    on_requests = [name for name, fault in FAULTS.items() if backend.releases and issubclass(fault, RequestFault)]
+    on_requests = [name for name, fault in FAULTS.items() if backend.releases and issubclass(fault, ON_CLIENTS)]
     return (
         for_programs
         | dict.fromkeys(on_requests, CLIENTS_ONLY)

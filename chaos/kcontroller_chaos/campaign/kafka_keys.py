@@ -19,13 +19,15 @@ _LABEL = Path("campaign.toml")
 
 @lru_cache(maxsize=32)
 def asks_for_kafka(text: str) -> bool:
-    """Whether the campaign, or any option of its `[vary]`, sets `kafka_release` or `security`."""
+    """Whether the campaign has `[drills]`, or it or any option of its `[vary]` sets `kafka_release` or `security`."""
     try:
         document = parse_toml(decode(text.encode(errors="surrogateescape"), _LABEL), _LABEL)
     except UsageError:  # loading the campaign reports it
         return False
     if "system" in document:
         return False
+    if "drills" in document:
+        return True
 
     options = [option for group in _table(document.get("vary")).values() for option in _table(group).values()]
     clusters = [_table(_table(variant).get("cluster")) for variant in (document, *options)]

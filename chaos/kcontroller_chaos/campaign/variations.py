@@ -72,7 +72,7 @@ class Variations:
         document = dict(self.base)
         for group, name in choices.items():
             option = self.groups[group][name]
-            document = _merged(document, {key: value for key, value in option.items() if key in VARIED_SECTIONS})
+            document = merged(document, {key: value for key, value in option.items() if key in VARIED_SECTIONS})
         return document
 
     @contextmanager
@@ -88,11 +88,11 @@ class Variations:
         own = self.groups[group][name].get(error.section)
         index = 0
         if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions
-            merged = self.document({group: name})[error.section][error.index]
+            entry = self.document({group: name})[error.section][error.index]
             positions = (
                 n
                 for n, own_entry in enumerate(own)
-                if own_entry is merged or (_name(own_entry) and _name(own_entry) == _name(merged))
+                if own_entry is entry or (_name(own_entry) and _name(own_entry) == _name(entry))
             )
             own = None if (index := next(positions, -1)) < 0 else own[index]
         if not isinstance(own, dict) or error.key not in own:
@@ -139,24 +139,24 @@ def _check_option(group: str, name: str, option: object) -> None:
         raise error(*problem, WEIGHT.name)
 
 
-def _merged(base: Any, change: Any) -> Any:
+def merged(base: Any, change: Any) -> Any:
     """Merges tables, and extends lists of names or tables. Any other value, such as a list of numbers, is replaced."""
     if isinstance(base, dict) and isinstance(change, dict):
-        return base | {key: _merged(base.get(key), value) for key, value in change.items()}
+        return base | {key: merged(base.get(key), value) for key, value in change.items()}
     if not (
         isinstance(base, list)
         and isinstance(change, list)
         and all(isinstance(addition, str | dict) for addition in change)
     ):
         return change
-    merged = list(base)
+    result = list(base)
     for entry in change:
-        same = [index for index, other in enumerate(merged) if _name(entry) and _name(other) == _name(entry)]
+        same = [index for index, other in enumerate(result) if _name(entry) and _name(other) == _name(entry)]
         if same:
-            merged[same[0]] = _merged(merged[same[0]], entry)
+            result[same[0]] = merged(result[same[0]], entry)
         else:
-            merged.append(entry)
-    return merged
+            result.append(entry)
+    return result
 
 
 def _name(entry: object) -> object:

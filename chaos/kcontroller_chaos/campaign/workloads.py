@@ -14,6 +14,7 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.key import InvalidKeyError
 from kcontroller_chaos.catalogue.placement import WORKLOAD_FAULTS
 from kcontroller_chaos.catalogue.workloads import WorkloadKind
+from kcontroller_chaos.faults.input import Input
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads._contents import NUMBER
@@ -24,7 +25,7 @@ from kcontroller_chaos.workloads.produce import Produce
 from kcontroller_chaos.znode_invariants.health_check import HealthyAfterHealing, health_checks_in
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.program import Program
-from pytest_kcontroller.model.workload_target import is_workload_target, targets_of_copy
+from pytest_kcontroller.model.workload_target import PREFIX, is_workload_target, targets_of_copy
 from pytest_kcontroller.utils.suggestions import nearest
 
 MAX_PROCESSES = 200
@@ -122,9 +123,16 @@ def check_workload_targets(campaign: Campaign) -> None:
         if isinstance(spec.workload, Command):
             for copy in range(spec.processes):
                 known += targets_of_copy(spec.id, copy)
+    producers = [f"{PREFIX}{spec.id}" for spec in campaign.client_workloads if isinstance(spec.workload, Produce)]
 
     generator = campaign.generator
-    used = [("faults", index, "target", fault.target) for index, fault in enumerate(campaign.faults)]
+    used = []
+    for index, fault in enumerate(campaign.faults):
+        if not isinstance(fault.fault, Input):
+            used.append(("faults", index, "target", fault.target))
+        elif fault.target not in producers:
+            hint = nearest(fault.target, producers) if producers else 'add a [[workload]] with kind = "produce"'
+            raise InvalidEntryError("faults", index, "target", f"{fault.target!r} names no `produce` workload", hint)
     if generator is not None:
         used += [("generator", 0, "targets", target) for target in generator.targets]
     for section, index, key, target in used:

@@ -136,6 +136,13 @@ LIMITS = (
     ),
     Limit("consumer_lag", "the due messages that one of your consumers has yet to handle", "messages", (Need.INPUT,)),
     Limit("rebalances", "the rebalances of your consumers' groups", "rebalances", (Need.INPUT,)),
+    Limit("commits_rewound", "your consumers' commits of a lower offset than before", "commits", (Need.INPUT,)),
+    Limit(
+        "aborted_inputs_handled",
+        "the inputs of an aborted transaction that your consumers have handled",
+        "messages",
+        (Need.FAULT, Need.INPUT),
+    ),
 )
 OUTAGE_LIMITS = ("max_longest_outage_s", "max_client_unavailable_s")
 """A campaign with one of these limits and without `[system]` is a gate."""

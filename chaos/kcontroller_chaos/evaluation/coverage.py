@@ -48,6 +48,7 @@ class Plan:
     on_brokers: bool = False
     """Whether the nodes are brokers, so that the commands are under test."""
     may_be_unused: Collection[str] = ()
+    is_drill: bool = False
     durations_us: Mapping[str, int] = field(default_factory=dict)
     """The `duration_s` of each fault that has one."""
 
@@ -67,6 +68,7 @@ class Plan:
             fault_during_plan=bool((run.get("defaults") or {}).get("fault_during_plan")),
             on_brokers=not run.get("system"),
             may_be_unused=(run.get("campaign") or {}).get("may_be_unused", ()),
+            is_drill="drill" in (run.get("campaign") or {}),
             durations_us={
                 action["id"]: action["duration_us"] for action in listed if type(action.get("duration_us")) is int
             },

@@ -88,6 +88,8 @@ FIGURES = (
     Figure("consumer_recovery_s", "time for consumers to recover", "s"),
     Figure("consumer_lag", "greatest lag", "messages"),
     Figure("rebalances", "rebalances", "rebalances"),
+    Figure("commits_rewound", "commits that went back", "commits"),
+    Figure("aborted_inputs_handled", "aborted inputs handled", "messages"),
 )  # fmt: skip
 """The built-in figures, in display order. A new one needs only an entry with a `measure`."""
 UNCOMPARED = ("records_acknowledged", "offsets_rewritten", "longest_outage_s")

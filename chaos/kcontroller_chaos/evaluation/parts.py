@@ -61,7 +61,7 @@ def operations_part(
     if not detail:
         detail = stuck_clients(history) or exited_consumer(history)
     if not detail and plan is not None and plan.on_brokers:
-        detail = unchecked_application(history, plan.may_be_unused)
+        detail = unchecked_application(history, plan.may_be_unused, is_drill=plan.is_drill)
     if not detail and plan is not None:
         detail = overlap_shortfall(history, plan) or choice_shortfall(history, plan)
 

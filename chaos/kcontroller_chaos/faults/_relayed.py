@@ -20,7 +20,7 @@ from pytest_kcontroller.model.history import (
     TrafficProduced,
     TrafficRequests,
 )
-from pytest_kcontroller.model.request_faults import WITH_GROUP, WITH_TOPICS, RequestRule
+from pytest_kcontroller.model.request_faults import ANY_GROUP, WITH_GROUP, WITH_TOPICS, RequestRule
 from pytest_kcontroller.utils.wording import abridge
 
 BROKERS_TARGET = "brokers"
@@ -104,7 +104,7 @@ class Relayed:
 def _named_group(on: Injection) -> str:
     """Returns the group of the target `coordinator-of:GROUP`, whose broker may coordinate other groups too."""
     name, _, group = on.target.partition(":")
-    return group if name == "coordinator-of" else ""
+    return group if name == "coordinator-of" and group != ANY_GROUP else ""
 
 
 def _is_hit(event: Event, on: Injection) -> bool:

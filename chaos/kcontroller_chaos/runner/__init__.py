@@ -31,6 +31,7 @@ How a fault runs:
 Client workloads:
     workload_runner    starting and stopping workloads, and their final reads
     workload_faults    killing, stopping and pausing the copies of a `command` workload
+    application_faults unusual input, evicting consumers, and starting a further copy
 
 A user's Kafka applications:
     applications       their crashes, and the order of the waits for them

@@ -16,20 +16,24 @@ from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.placeholders import named_ports
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
+from pytest_kcontroller.cluster.capabilities import CLIENT_RELAY
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import WorkloadError
+from pytest_kcontroller.infra.progress import report_progress
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
     FaultAsked,
     NodeRefusedRequest,
     Record,
     RequestDisturbed,
+    TrafficRequests,
     WorkloadCrashed,
     WorkloadRestarted,
 )
 from pytest_kcontroller.model.request_faults import FATAL
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock
+from pytest_kcontroller.utils.wording import abridge
 
 if TYPE_CHECKING:
     from kcontroller_chaos.runner.consumers import ConsumerWaits
@@ -37,7 +41,7 @@ if TYPE_CHECKING:
 
 EXIT_S = 60.0
 """How long after a fatal error a program may exit, before KC_TIMEOUT_SCALE. Frameworks take half of it to shut down."""
-
+REPORT_US = 25_000_000
 
 _ADDRESSES = ("bootstrap", "nodes", "security", "zk")
 
@@ -103,9 +107,9 @@ class Applications:
 
         The relay cannot tell which process sent a request, so each such error excuses the first exit that follows it.
         """
-        command = self._applications[workload].command
-        has_endless_input = command.consumes or any(entry.get("source") for entry in command.expect)
-        if status == 0 and not has_endless_input:  # it has finished, and would repeat its work
+        if (
+            status == 0 and not self._applications[workload].command.input_topics
+        ):  # it has finished, and would repeat its work
             return False
         self._feed.poll()
         since_us = max(started_us, self._clock.now_us() - scaled(EXIT_S) * 1e6)
@@ -161,14 +165,31 @@ class Applications:
         return not all(copy.finished for copy in self._applications[workload].copies)
 
     async def wait_for_start(self) -> None:
-        await self._producers.wait_for_start()
-        if self._consumers is not None:
-            await self._consumers.wait_for_start(self._is_running)
+        async with Nursery() as tasks:
+            if self._applications and self._cluster.has(CLIENT_RELAY):
+                tasks.start(self._report_waits(), name="report waits")
+            await self._producers.wait_for_start()
+            if self._consumers is not None:
+                await self._consumers.wait_for_start(self._is_running)
+
+    async def _report_waits(self) -> None:
+        """These waits can take minutes, so it says what is missing."""
+        while True:
+            await self._clock.sleep_us(REPORT_US)
+            awaited = "its first output"
+            if not self._feed.of(TrafficRequests.kind):
+                awaited = "it to connect to Kafka; check that it takes its address from {bootstrap}"
+            elif self._watch is not None and (unread := self._watch.unread_inputs):
+                awaited = f"it to read {abridge(unread)}"
+            report_progress(f"the application has not begun to work; waiting for {awaited}")
 
     async def wait_before_restart(self, workload: str) -> None:
+        """For a `produce` workload, it waits for all consumers."""
         await self._producers.wait_before_restart(workload)
-        if self._consumers is not None and self._watch is not None and workload in self._watch.consumers.all:
-            await self._consumers.wait_before_restart(workload)
+        if self._consumers is not None and self._watch is not None:
+            for name in self._watch.consumers.all:
+                if name == workload or workload not in self._applications:
+                    await self._consumers.wait_before_restart(name)
 
     async def wait_after_faults(self, healed_us: int) -> None:
         """Lets the input and the producers go on."""

@@ -58,10 +58,6 @@ class _Application(NamedTuple):
         return any(copy.activity.is_producer for copy in self.copies)
 
     @property
-    def inputs(self) -> set[str]:
-        return {*self.command.consumes, *(entry["source"] for entry in self.command.expect if "source" in entry)}
-
-    @property
     def output_topics(self) -> set[str]:
         """The topics that its `expect` and its steps name."""
         printed = {topic for copy in self.copies for topic in copy.activity.named_topics}
@@ -105,7 +101,7 @@ class Producers:
             if name in writers and not application.prints_sends:
                 continue
             for copy in application.copies:
-                if copy.finished or copy.activity.has_started:
+                if copy.finished or copy.is_held_back or copy.activity.has_started:
                     continue
                 if self._clock.now_us() - began_us < scaled(self._start_s(application, copy, writers)) * 1e6:
                     return True
@@ -156,7 +152,7 @@ class Producers:
             return tuple(name for name in clients if name in naming)
 
         silent = tuple(name for name in self._producers if name in clients and not clients[name].prints_sends)
-        is_input = any(topic in application.inputs for application in self._applications.values())
+        is_input = any(topic in application.command.input_topics for application in self._applications.values())
         return silent if naming or is_input or len(silent) == len(clients) else ()
 
     async def wait_before_restart(self, workload: str) -> None:

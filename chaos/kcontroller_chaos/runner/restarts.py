@@ -10,6 +10,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from kcontroller_chaos.analysis.clients.applications.consumers import RESTARTS
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.faults.input import Input
 from kcontroller_chaos.runner.applications import Applications
 from kcontroller_chaos.runner.lateness import LATE_US
 from kcontroller_chaos.runner.order import Order
@@ -20,6 +21,8 @@ from pytest_kcontroller.runtime.timeouts import within
 
 SPREAD_US = 5_000_000
 """A restart that has waited comes up to this much later, or each would follow a commit: `auto.commit.interval.ms`."""
+_WAITING = (*RESTARTS, Input.kind)
+"""An `input` waits too, so that it meets a consumer that works."""
 
 
 class Restarts:
@@ -38,7 +41,7 @@ class Restarts:
     @asynccontextmanager
     async def turn(self, action: Action) -> AsyncIterator[None]:
         """Surrounds a fault on a workload. Raises EnvironmentFailure if a generated one still waits at `duration_s`."""
-        if self._applications is None or action.kind not in RESTARTS or self._order.overlaps_by_plan(action):
+        if self._applications is None or action.kind not in _WAITING or self._order.overlaps_by_plan(action):
             yield
             return
         workload = workload_of(str(action.target))

@@ -66,6 +66,12 @@ class Watch:
     def logs(self) -> Logs:
         return {name: follower.logs for name, follower in self.followers.items()}
 
+    @property
+    def unread_inputs(self) -> list[str]:
+        """The input topics from which no client has fetched."""
+        inputs = {topic for command in self.commands.values() for topic in command.input_topics}
+        return sorted(inputs - self.consumers.fetched)
+
     def start(self, tasks: Nursery) -> None:
         for name, follower in self.followers.items():
             follower.on_record = self.consumers.add_record

@@ -10,12 +10,14 @@ from collections.abc import Sequence
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.catalogue.placement import check_target_kind
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._applications import ApplicationFault
 from kcontroller_chaos.faults._processes import KILL_S, SIGKILLED
 from kcontroller_chaos.faults.graceful_stop import GracefulStop
 from kcontroller_chaos.faults.kill import Kill
 from kcontroller_chaos.faults.pause import Pause
 from kcontroller_chaos.injection import Evidence, Injection
 from kcontroller_chaos.runner.admission import CONFLICT_TIMEOUT_S
+from kcontroller_chaos.runner.application_faults import ApplicationSteps, application_steps
 from kcontroller_chaos.runner.order import POLL_US, Order
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
 from kcontroller_chaos.workloads.command.client import PAUSE_S
@@ -24,6 +26,7 @@ from kcontroller_chaos.workloads.command.workload import Command
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.process_states import PAUSED
+from pytest_kcontroller.model.workload_target import workload_of
 from pytest_kcontroller.runtime.ports import Clock
 
 
@@ -109,8 +112,8 @@ class _Pause(_OnCopies):
         return all(client.is_paused for client in self._clients.values())
 
 
-type WorkloadSteps = _Kill | _Pause
-_STEPS: dict[str, type[WorkloadSteps]] = {Kill.kind: _Kill, GracefulStop.kind: _Stop, Pause.kind: _Pause}
+type WorkloadSteps = _Kill | _Pause | ApplicationSteps
+_STEPS: dict[str, type[_Kill | _Pause]] = {Kill.kind: _Kill, GracefulStop.kind: _Stop, Pause.kind: _Pause}
 
 
 class WorkloadAdmission:
@@ -125,8 +128,11 @@ class WorkloadAdmission:
     async def admit(self, action: Action, fault: Fault) -> WorkloadSteps:
         """Reserves the target's copies, and returns the fault's steps. Raises EnvironmentFailure if it cannot start."""
         target = str(action.target)
-        if target not in self._workloads.targets or check_target_kind(fault, target):  # an edited schedule
+        exists = target in self._workloads.targets or workload_of(target) in self._workloads.producers
+        if not exists or check_target_kind(fault, target):  # an edited schedule
             raise EnvironmentFailure(f"{fault.kind} cannot target {target!r} in this campaign")
+        if isinstance(fault, ApplicationFault):
+            return application_steps(action, fault, self._workloads)
         command, copies = self._workloads.targets[target]
         await self._wait_until_free(action, copies)
         steps = _STEPS[fault.kind](command, copies, self._workloads.ready_again_s(copies[0]))

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Container, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -11,6 +12,7 @@ from functools import partial
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.runner.applications import Applications
 from kcontroller_chaos.runner.fault_runner import describe_exception
+from kcontroller_chaos.runner.order import POLL_US
 from kcontroller_chaos.workloads.command.client import ClientExitError
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.workload import Command
@@ -34,6 +36,9 @@ from pytest_kcontroller.runtime.plugin_guard import (
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.timeouts import within
+
+_SHIFT_PER_MS = 7919
+"""A database may outlive a run. Its rows would pass for the next run's outputs, if that had the same values of `{n}`."""
 
 
 @dataclass(slots=True)
@@ -76,19 +81,27 @@ class WorkloadRunner:
         self._specs: dict[Copy, WorkloadSpec] = {}
         self.targets: dict[str, tuple[Command, list[Copy]]] = {}
         """The workload and the copies that each `workload:` target names."""
+        self.producers = defaultdict[str, list[Process]](list)
+        """The clients of each `produce` workload."""
 
-    def start(self, specs: Sequence[WorkloadSpec], seed: int) -> None:
+    def start(self, specs: Sequence[WorkloadSpec], seed: int, held_back: Container[str | None] = ()) -> None:
+        """The copies whose targets are in `held_back` wait for their `scale_out`."""
+        commands = [spec.workload for spec in specs if isinstance(spec.workload, Command)]
+        if any("command" in entry for command in commands for entry in command.expect):
+            self._recorder.number_shift = self._clock.wall_ms() * _SHIFT_PER_MS
         for spec in specs:
             self._record_start(spec)
             running = self._running[spec.id] = _Running(spec)
             for number in range(spec.processes):
                 process = self._process(spec, seed, number)
                 if isinstance(spec.workload, Command):
-                    copy = self._add_copy(spec.workload, process)
+                    copy = self._add_copy(spec.workload, process, held_back)
                     self._specs[copy] = spec
                     work = self._run_copy(spec, spec.workload, process, copy)
                 else:
                     work = _call(spec, "run", spec.workload.run, process)
+                if isinstance(spec.workload, Produce):
+                    self.producers[spec.id].append(process)
                 if isinstance(spec.workload, Produce) and spec.workload.ready_s:
                     until_us = self._clock.now_us() + round(scaled(spec.workload.ready_s) * 1e6)
                     self._first_acks.append((process._ready, until_us))
@@ -108,12 +121,13 @@ class WorkloadRunner:
             )
         )
 
-    def _add_copy(self, command: Command, process: Process) -> Copy:
-        copy = Copy(process._ready, record=self._record)
+    def _add_copy(self, command: Command, process: Process, held_back: Container[str | None]) -> Copy:
+        _, own_target = targets_of_copy(process.workload, process.number)
+        copy = Copy(process._ready, record=self._record, is_held_back=own_target in held_back)
         if self._applications is not None:
             self._applications.add(process.workload, command, copy)
             copy.restarts_after = partial(self._restarts_after, self._applications, process, copy)
-        if command.ready:
+        if command.ready and not copy.is_held_back:
             self._ready.append(copy.ready)
         for target in targets_of_copy(process.workload, process.number):
             _, copies = self.targets.setdefault(target, (command, []))
@@ -131,7 +145,10 @@ class WorkloadRunner:
 
     async def _run_copy(self, spec: WorkloadSpec, command: Command, process: Process, copy: Copy) -> None:
         try:
-            await _call(spec, "run", partial(command.run_copy, copy=copy), process)
+            while copy.is_held_back and process.running:
+                await self._clock.sleep_us(POLL_US)
+            if not copy.is_held_back:
+                await _call(spec, "run", partial(command.run_copy, copy=copy), process)
         except WorkloadError as error:
             if self._applications is None:
                 raise

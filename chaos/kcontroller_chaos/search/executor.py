@@ -20,14 +20,16 @@ from typing import Protocol, Self
 import psutil
 
 from kcontroller_chaos.campaign.builtin import builtin_campaigns
+from kcontroller_chaos.campaign.drill_tables import BASELINE, SEPARATOR
 from kcontroller_chaos.history.rundir import utc_timestamp
+from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
 from kcontroller_chaos.search.describe import run_command
 from kcontroller_chaos.search.memory import MemoryBudget
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
 from kcontroller_chaos.search.variables import environment
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError, UsageError
-from pytest_kcontroller.infra.progress import progress_descriptor
+from pytest_kcontroller.infra.progress import progress_descriptor, report_progress
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.plugin.child_processes import child_environment
@@ -71,12 +73,13 @@ class Executor(Protocol):
 class LocalExecutor:
     """Executes up to `jobs` runs at a time in worker processes. Use it as a context manager, or call `close`.
 
-    Workers start on demand, are reused for simulated runs, and die with this process. A run that raises becomes a
+    Workers start on demand, are reused for simulated runs and drills, and die with this process. A run that raises becomes a
     UsageError, EnvironmentFailure or KControllerError that names the run. A run on a real cluster executes alone,
-    because parallel clusters would distort each other's timing. If a worker is killed beside others, as for lack of
+    because parallel clusters would distort each other's timing. Drills other than the baseline run side by side, and
+    one that gives no verdict there runs again, alone. If a worker is killed beside others, as for lack of
     memory, `jobs` is halved and its run starts again.
 
-    A plugin's module-level state carries over between the runs of a worker. A worker is replaced after a run on real
+    A plugin's module-level state carries over between the runs of a worker. A worker is replaced after another run on real
     nodes, an error or a timeout, and when the working directory, the environment variables or `sys.path` have changed.
     Ctrl-C heals the cluster, leaves a run with the verdict `unknown`, and raises KeyboardInterrupt.
     """
@@ -110,6 +113,7 @@ class LocalExecutor:
         stop = stop or threading.Event()
         pending = iter(specs)
         killed: list[RunSpec] = []  # each runs again
+        disturbed: dict[str, RunSummary] = {}  # by name; each runs again at the end, alone
         context = _context()
         elapsed_s = stopwatch()
         if any(worker.context != context or worker.process.poll() is not None for worker in self._idle):
@@ -117,16 +121,16 @@ class LocalExecutor:
         busy: list[_Worker] = []
         finished = SimpleQueue[_Worker]()
         spec: RunSpec | None = None  # read from `specs`, but not started
-        alone = False  # whether the last run that started is on a real cluster
+        alone = False  # whether the last run that started needs the machine for itself
         errors: list[KControllerError] = []
         try:
             while not stop.is_set() and (timeout_s is None or elapsed_s() < timeout_s):
                 while not errors and len(busy) < (1 if alone else self.jobs) and (spec := spec or next(pending, None)):
-                    alone = self.jobs > 1 and not spec.simulated
+                    alone = self.jobs > 1 and (not _may_share_machine(spec) or spec.name in disturbed)
                     if (alone and busy) or not self._fits(spec, busy):
                         break
                     busy.append(self._idle.pop() if self._idle else _Worker(context))
-                    busy[-1].is_one_of_several = self.jobs > 1
+                    busy[-1].is_one_of_several = self.jobs > 1 and not alone
                     busy[-1].submit(spec, finished)
                     spec = None
                 if not busy:
@@ -149,10 +153,17 @@ class LocalExecutor:
                         self._idle.append(worker)
                     else:
                         _stop([worker])
-                    if isinstance(result, RunSummary):
-                        yield _as_second_try(result, self.jobs) if result.spec in killed else result
-                    else:
+                    if not isinstance(result, RunSummary):
                         errors.append(result)
+                    elif worker.is_one_of_several and _may_be_disturbed(result, like_others=bool(disturbed)):
+                        report_progress(f"{result.spec.name} gave no verdict beside others, and will run again alone")
+                        self.jobs = 1 if disturbed else self.jobs
+                        disturbed[result.spec.name] = result
+                        pending = chain(pending, [result.spec])
+                    else:
+                        if (first := disturbed.get(result.spec.name)) and first.directory:
+                            shutil.rmtree(first.directory, ignore_errors=True)
+                        yield _as_second_try(result, self.jobs) if result.spec in killed else result
         finally:
             _stop(busy)
         if errors:
@@ -171,6 +182,18 @@ class LocalExecutor:
                 with suppress(psutil.Error):  # it has exited
                     used_bytes = psutil.Process(worker.process.pid).memory_info().rss
                     self.memory.observe(worker.spec, used_bytes, has_ended=worker in ended)
+
+
+def _may_share_machine(spec: RunSpec) -> bool:
+    return spec.simulated or (spec.drill is not None and spec.drill.name != BASELINE)
+
+
+def _may_be_disturbed(run: RunSummary, *, like_others: bool) -> bool:
+    """Drills compete for the cores. If the application has a fixed port, all but one fail to start, or to restart."""
+    if run.spec.simulated:
+        return False
+    has_only_crashed = run.violated == (ApplicationsStayUp.name,)
+    return run.exit_code in (ExitCode.ENVIRONMENT, ExitCode.UNKNOWN) or (like_others and has_only_crashed)
 
 
 def _as_second_try(summary: RunSummary, jobs: int) -> RunSummary:
@@ -197,14 +220,19 @@ def or_default(executor: Executor | None) -> Iterator[Executor]:
 
 def reproduce_hint(spec: RunSpec) -> str:
     """Returns the last line of the error of a run that raised, or "" if no command can repeat the run."""
-    if spec.schedule is None and (spec.file in builtin_campaigns() or Path(spec.file).is_file()):
+    if spec.schedule is None and (
+        spec.file in builtin_campaigns() or Path(spec.file.partition(SEPARATOR)[0]).is_file()
+    ):
         return f"\n  -> to reproduce: {run_command(spec)}"
     return ""
 
 
 def _is_clean(summary: RunSummary) -> bool:
-    """Whether the worker can be reused. A real cluster, or a simulation that timed out, can leave threads behind."""
-    return summary.spec.simulated and not summary.error
+    """Whether the worker can be reused. A real cluster, or a simulation that timed out, can leave threads behind.
+
+    A drill is so short that a new worker would add a fifth to its cost.
+    """
+    return (summary.spec.simulated or summary.spec.drill is not None) and not summary.error
 
 
 def _context() -> tuple[Path, dict[str, str]]:

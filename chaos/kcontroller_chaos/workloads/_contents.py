@@ -10,18 +10,24 @@ from typing import NamedTuple
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.process import Process
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.model.cluster import TopicPartition
 
 NUMBER = "{n}"
+PARTITION = "{partition}"
 _NINE_DIGITS = range(100_000_001, 1_000_000_000)
 _PER_WORKLOAD = 10_000_000
 _BESIDE_DIGIT = re.compile(r"[0-9]\{n\}|\{n\}([0-9]|\{n\})")
 
 
 class Content(NamedTuple):
-    value: str
+    value: str | None
     key: str = ""
     n: int | None = None
     """The number in the value or the key, if they have one."""
+
+    @property
+    def key_has_number(self) -> bool:
+        return self.n is not None and str(self.n) in self.key
 
 
 def content_problem(value: str, key: str) -> KeyProblem | None:
@@ -34,8 +40,9 @@ def content_problem(value: str, key: str) -> KeyProblem | None:
     return None
 
 
-def contents(on: Process, value: str, key: str, *, clients: int) -> Iterator[Content]:
+def contents(on: Process, value: str, key: str, partition: TopicPartition, *, clients: int) -> Iterator[Content]:
     """Yields the records of one of a workload's `clients`. Raises EnvironmentFailure once its numbers are used up."""
+    key = key.replace(PARTITION, str(partition.partition))
     defaults = (f"{on.workload}/{on.number}/{index}" for index in count())
     if NUMBER not in value and NUMBER not in key:
         yield from (Content(default, key) for default in defaults)
@@ -49,4 +56,4 @@ def _numbers(on: Process, clients: int) -> range:
     workload = int(on.workload.rpartition("-")[2])
     size = _PER_WORKLOAD // clients
     start = workload * _PER_WORKLOAD + on.number * size
-    return _NINE_DIGITS[start : start + size]
+    return _NINE_DIGITS[start + on._recorder.number_shift % (size // 2) : start + size]

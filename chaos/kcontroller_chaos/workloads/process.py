@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection
+from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Any
 
+from kcontroller_chaos.faults.input import Input
 from kcontroller_chaos.history.operations import (
     CLIENT_CONSUME,
     CLIENT_PRODUCE,
@@ -56,6 +57,8 @@ class OperationRecorder:
         """When the latest acknowledged `produce` of each partition began."""
         self.numbers: set[bytes] = set()
         """Those that `{n}` has given."""
+        self.number_shift = 0
+        """Moves the values of `{n}` within each client's range."""
         self.on_consume: Callable[[Operation], None] = lambda step: None
         """Gets each `consume` step of a command that is `ok`."""
         self.expected = defaultdict[str, list[str]](list)
@@ -150,6 +153,7 @@ class Process:
     _stopping: asyncio.Event
     _final: bool = False
     _ready: asyncio.Event = field(default_factory=asyncio.Event)
+    _send_input: Callable[[Input], Awaitable[None]] | None = None
     _tick_us: int | None = field(default=None, init=False)
 
     @property

@@ -4,19 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import partial
-from itertools import islice
 from typing import Any
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.history.operations import FAIL, OK
+from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads._contents import content_problem, contents
-from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload, complete_batch, invoke_batch, up_to
+from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload, up_to
+from kcontroller_chaos.workloads._sender import Sender
 from kcontroller_chaos.workloads.process import Process
 from pytest_kcontroller.cluster.records import ACKS_ALL, Producer
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.wire.errors import ErrorCode
 
 MIN_RATE = 0.01
 DELIVERY_TIMEOUT_S = 120
@@ -31,7 +29,7 @@ class Produce(RecordWorkload):
 
     topic: str = parameter("", "one of `[[topics]]`; empty means all that no `expect` names as output")
     value: str = parameter("", "each record's value, in which `{n}` is a unique number of nine digits")
-    key: str = parameter("", "each record's key, which may have the same `{n}`")
+    key: str = parameter("", "each record's key, which may have the same `{n}`, or the number of its `{partition}`")
     rate: float = parameter(
         5, "bursts per second of each client; lower in a gate with many partitions", least=MIN_RATE, most=MAX_RATE
     )
@@ -86,31 +84,19 @@ class Produce(RecordWorkload):
     async def run(self, on: Process) -> None:
         with self._client(on, whole_timeout=bool(self.request_timeout_s)) as (client, partition):
             retries = self.retry_same_leader and client.whole_timeout
-            producer = Producer(client, acks=self._acks, idempotent=self.idempotent, retry_same_leader=retries)
-            unsent = contents(on, self.value, self.key, clients=self.processes(on.partitions))
-            needs_key = False
+            sender = Sender(
+                on=on,
+                client=client,
+                partition=partition,
+                producer=Producer(client, acks=self._acks, idempotent=self.idempotent, retry_same_leader=retries),
+                unsent=contents(on, self.value, self.key, partition, clients=self.processes(on.partitions)),
+                fields={"acks": self._acks, "idempotent": self.idempotent},
+                timeout_s=self._send_timeout_s,
+            )
+            on._send_input = sender.send_input
             while await on.tick(self.rate):
                 for _ in range(up_to(on.rng, self.burst)):
-                    batch = list(islice(unsent, up_to(on.rng, self.batch)))
-                    texts = [content.value for content in batch]
-                    numbers = [content.n for content in batch if content.n is not None]
-                    operations = invoke_batch(
-                        on, partition, texts, numbers, acks=self._acks, idempotent=self.idempotent
-                    )
-                    data = [text.encode() for text in texts]
-                    keys = [content.key.encode() for content in batch] if self.key else None
-                    send = partial(
-                        producer.send,
-                        partition,
-                        data,
-                        timestamp_ms=on.clock.wall_ms(),
-                        timeout_s=self._send_timeout_s,
-                    )
-                    sent = await send(data if needs_key else keys)
-                    if not (needs_key or keys) and (sent.type, sent.error) == (FAIL, ErrorCode.INVALID_RECORD.name):
-                        needs_key = True  # the topic is compacted; with unique keys, it keeps every record
-                        sent = await send(data)
-                    complete_batch(operations, sent)
+                    sent = await sender.send(sender.take(up_to(on.rng, self.batch)))
                     if sent.type == OK:
                         on._ready.set()
                     if not on.running:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from pytest_kcontroller.cluster.records.client import Client
@@ -9,7 +10,7 @@ from pytest_kcontroller.cluster.records.connections import Connection
 from pytest_kcontroller.cluster.records.errors import ClientError
 from pytest_kcontroller.cluster.records.fetching import DEBUGGING_ID, EARLIEST, LATEST, Source
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.wire.messages import ApiKey, ListGroupsRequest, OffsetFetchRequest
+from pytest_kcontroller.wire.messages import ApiKey, ListedGroup, ListGroupsRequest, OffsetFetchRequest
 
 
 async def fetch_offsets(coordinator: Connection, group: str, timeout_s: float) -> dict[TopicPartition, int]:
@@ -27,13 +28,19 @@ async def fetch_offsets(coordinator: Connection, group: str, timeout_s: float) -
 
 async def is_share_group(coordinator: Connection, group: str, timeout_s: float) -> bool:
     """Whether a member has joined it as a share group (KIP-932), for which Kafka returns no offsets and no error."""
-    await coordinator.open(timeout_s)
-    if ApiKey.LIST_GROUPS not in coordinator.versions:
-        return False
-    response = await coordinator.request(ListGroupsRequest(states_filter=[], types_filter=[]), timeout_s)
+    groups = await list_groups(coordinator, timeout_s)
+    return any(listed.group_id == group and listed.group_type.lower() == "share" for listed in groups)
+
+
+async def list_groups(broker: Connection, timeout_s: float) -> Sequence[ListedGroup]:
+    """Returns the groups that the broker coordinates."""
+    await broker.open(timeout_s)
+    if ApiKey.LIST_GROUPS not in broker.versions:
+        return ()
+    response = await broker.request(ListGroupsRequest(states_filter=[], types_filter=[]), timeout_s)
     if response.error_code:
-        raise ClientError(response.error_code, f"node {coordinator.node} did not list its groups")
-    return any(listed.group_id == group and listed.group_type.lower() == "share" for listed in response.groups)
+        raise ClientError(response.error_code, f"node {broker.node} did not list its groups")
+    return response.groups
 
 
 async def lag_reason(client: Client, partition: TopicPartition, committed: int | None) -> str | None:

@@ -23,7 +23,7 @@ from pytest_kcontroller.wire.messages import client_apis as messages
 TREATMENTS = (Treatment.EVICT, Treatment.FENCE, Treatment.REBALANCE, Treatment.REBALANCE_AND_REFUSE)
 TIMEOUT_S = 10.0
 POLL_S = 0.01
-_TRANSACTION_KEY = 1
+TRANSACTION_KEY = 1
 _RESERVING_JOIN_VERSION = 4
 """From this version on (Kafka 2.2), a join without a member id only reserves one."""
 
@@ -51,25 +51,25 @@ class Causes:
         if not request.member_id:
             return False
         if match.rule.treatment is Treatment.EVICT:
-            return await _evict(broker, request.group_id, request.member_id)
+            return await evict(broker, request.group_id, request.member_id)
         return request.group_id in self.joins and await _rebalance(broker, self.joins[request.group_id])
 
     async def _fence(self, broker: Address, transactional_id: str) -> bool:
         """Aborts the open transaction and raises the epoch, as a second instance of the application would."""
-        find = messages.FindCoordinatorRequest(key=transactional_id, key_type=_TRANSACTION_KEY)
+        find = messages.FindCoordinatorRequest(key=transactional_id, key_type=TRANSACTION_KEY)
         init = messages.InitProducerIdRequest(transactional_id=transactional_id, transaction_timeout_ms=1000)
         while True:
-            found = await _request(broker, find, 1)
+            found = await send_request(broker, find, 1)
             if not found.error_code:
-                started = await _request(self.brokers[found.node_id], init, 0)
+                started = await send_request(self.brokers[found.node_id], init, 0)
                 if not started.error_code:
                     return True
             await asyncio.sleep(POLL_S)
 
 
-async def _evict(broker: Address, group: str, member: str) -> bool:
+async def evict(broker: Address, group: str, member: str) -> bool:
     """Works for both group protocols, and for static members."""
-    response = await _request(broker, messages.LeaveGroupRequest(group_id=group, member_id=member), 1)
+    response = await send_request(broker, messages.LeaveGroupRequest(group_id=group, member_id=member), 1)
     return not response.error_code
 
 
@@ -77,24 +77,24 @@ async def _rebalance(broker: Address, member_join: Any) -> bool:
     """Joins a classic group as a copy of one of its members, and leaves before it gets any partition."""
     join = copy(member_join)
     join.member_id = ""
-    reserved = await _request(broker, join, _RESERVING_JOIN_VERSION)
+    reserved = await send_request(broker, join, _RESERVING_JOIN_VERSION)
     if not reserved.member_id:
         return False
     join.member_id = reserved.member_id
     heartbeat = messages.HeartbeatRequest(group_id=join.group_id, generation_id=-1, member_id=join.member_id)
     try:
         async with Nursery() as tasks:
-            joining = tasks.start(_request(broker, join, _RESERVING_JOIN_VERSION), name="join")
+            joining = tasks.start(send_request(broker, join, _RESERVING_JOIN_VERSION), name="join")
             while not joining.done():
-                if (await _request(broker, heartbeat, 1)).error_code != ErrorCode.UNKNOWN_MEMBER_ID:
+                if (await send_request(broker, heartbeat, 1)).error_code != ErrorCode.UNKNOWN_MEMBER_ID:
                     break  # the coordinator has taken the member in
                 await asyncio.sleep(POLL_S)
     finally:
-        has_left = await _evict(broker, join.group_id, join.member_id)
+        has_left = await evict(broker, join.group_id, join.member_id)
     return has_left
 
 
-async def _request(broker: Address, request: Any, version: int) -> Any:
+async def send_request(broker: Address, request: Any, version: int) -> Any:
     """`version` must not be flexible."""
     reader, writer = await asyncio.open_connection(broker.host, broker.port)
     with closing(writer):

@@ -55,7 +55,7 @@ def test_the_third_cluster_maps_its_classes_and_is_not_formatted(kcluster, monke
 
     monkeypatch.setattr("pytest_kcontroller.infra.kafka.storage.Tool", None)
     with kcluster.fresh() as third:
-        (archive,) = cache_directory().glob("classes/kafka-*.jsa")
+        (archive,) = cache_directory().glob("classes/kafka-server-*.jsa")
         jvms = [child for child in psutil.Process().children(recursive=True) if child.name() == "java"]
         assert sum(str(archive) in Path(f"/proc/{jvm.pid}/maps").read_text() for jvm in jvms) == 2
         third.create_topic("orders")

@@ -75,8 +75,8 @@ LIMIT_BORDERS = {
     "offsets_rewritten": (TOPIC + PRODUCE, CONSUME),
     "records_duplicated": (TOPIC, PRODUCE),
     "records_reprocessed": (TOPIC + COMMAND, 'consumes = ["t"]\n'),
-    "consumer_recovery_s": (TOPIC + KILL + COMMAND, 'consumes = ["t"]\n'),
-    **dict.fromkeys(("consumer_lag", "rebalances"), (TOPIC + COMMAND, 'consumes = ["t"]\n')),
+    **dict.fromkeys(("consumer_recovery_s", "aborted_inputs_handled"), (TOPIC + KILL + COMMAND, 'consumes = ["t"]\n')),
+    **dict.fromkeys(("consumer_lag", "rebalances", "commits_rewound"), (TOPIC + COMMAND, 'consumes = ["t"]\n')),
     "client_unavailable_s": (TOPIC + '[[workload]]\nkind = "probe"\n', PRODUCE),
     "longest_outage_s": (TOPIC + '[[workload]]\nkind = "probe"\n', PRODUCE),
     "failover_ms": (SYSTEM + KILL, '[[invariants]]\nkind = "one_owner"\npath = "/a"\n'),
@@ -340,6 +340,8 @@ def test_an_action_that_needs_its_topic_is_rejected_without_it():
 
 
 KEYS = {
+    "drills": "duplicates in_order respawn singleton also skip",
+    "drill": "name description mistake needs copies duplicates on_request",
     "campaign": "name duration_s overtime_s seeds delay_s allow_overlap concurrent_topics default_loss_limit "
     "fault_during_plan restarts_wait",
     "cluster": "nodes controllers racks layout layout_configs log_dirs zookeeper session_timeout_ms assignment selectors "

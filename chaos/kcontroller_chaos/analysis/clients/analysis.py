@@ -67,6 +67,8 @@ class RecordCounts(TypedDict):
     consumer_recovery_s: NotRequired[float | None]
     consumer_lag: NotRequired[int | None]
     rebalances: NotRequired[int | None]
+    commits_rewound: NotRequired[int | None]
+    aborted_inputs_handled: NotRequired[int | None]
     isr_shrinks: int
     """The removals by leaders. Those by the controller do not count."""
     client_unavailable_s: float | None

@@ -23,6 +23,8 @@ class Copy:
     """What all its processes have printed."""
     restart: asyncio.Event = field(default_factory=asyncio.Event)
     """Set by the healing of the fault that ended the process."""
+    is_held_back: bool = False
+    """Whether its first process still waits for a `scale_out`."""
     restarts: int = 0
     """How many of its processes have had a successor."""
     ready_again_s: float | None = None
@@ -38,7 +40,7 @@ class Copy:
 
     @property
     def is_starting(self) -> bool:
-        return (not self.ready.is_set() or self._awaits_respawn) and not self.finished
+        return (not self.ready.is_set() or self._awaits_respawn) and not (self.finished or self.is_held_back)
 
     @property
     def _awaits_respawn(self) -> bool:

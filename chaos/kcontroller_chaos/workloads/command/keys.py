@@ -64,6 +64,10 @@ class CommandKeys(Workload):
         """Whether the client's work is given, so that it gets `catch_up_s` after the other workloads have stopped."""
         return bool(self.consumes) or any(entry.get("source") or entry.get("messages") for entry in self.expect)
 
+    @property
+    def input_topics(self) -> set[str]:
+        return {*self.consumes, *(entry["source"] for entry in self.expect if "source" in entry)}
+
     def check(self, topics: Mapping[str, int]) -> KeyProblem | None:
         for topic in self.consumes:
             if topic not in topics:

@@ -28,7 +28,7 @@ from tests.tools.tiers import exhaustive_except_every
 TOPIC, MARKER = "/brokers/topics/t", "/admin/delete_topics/t"
 RECORD_FIGURES = {"records_acknowledged", "records_lost", "offsets_rewritten", "client_unavailable_s"}
 RECORD_FIGURES |= {"records_duplicated", "records_skipped", "records_reprocessed"}
-RECORD_FIGURES |= {"consumer_recovery_s", "consumer_lag", "rebalances"}
+RECORD_FIGURES |= {"consumer_recovery_s", "consumer_lag", "rebalances", "commits_rewound", "aborted_inputs_handled"}
 SERVICE_FIGURES = {"failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns", *ANOMALIES}
 
 

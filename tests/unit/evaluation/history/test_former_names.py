@@ -64,7 +64,7 @@ places = pytest.mark.parametrize("place", [listed, generated, varied])
 def test_the_table_leads_from_unused_names_to_existing_ones():
     names = {invariant.name for invariant in CATALOGUE.invariants}
     names |= {invariant.rule for classes in KINDS.values() for invariant in classes}
-    names |= set(CATALOGUE.fault_names)
+    names |= set(CATALOGUE.drawn_fault_names)
     table = former.INVARIANTS | former.FAULTS
     assert set(table.values()) <= names
     assert names.isdisjoint(table)

@@ -42,6 +42,8 @@ class Position:
     starts: list[int] = field(default_factory=list)
     """The offsets at which connections began to fetch, before the first fault."""
     committed: int = 0
+    """The highest offset that it has committed."""
+    last_commit: int = 0
     progress_us: int | None = None
 
 

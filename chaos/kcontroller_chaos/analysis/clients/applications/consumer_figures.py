@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import ConsumerVerdicts
+from kcontroller_chaos.analysis.clients.applications.progress import Progress
 from kcontroller_chaos.analysis.clients.records.values import as_text, quote_value
 from kcontroller_chaos.analysis.intervals import seconds
 from kcontroller_chaos.checking import Outcome
 
-CONSUMER_FIGURES = ("consumer_recovery_s", "consumer_lag", "rebalances")
+CONSUMER_FIGURES = ("consumer_recovery_s", "consumer_lag", "rebalances", "commits_rewound", "aborted_inputs_handled")
 
 
 def consumer_counts(run: ConsumerVerdicts) -> dict[str, Any]:
@@ -31,7 +33,21 @@ def consumer_counts(run: ConsumerVerdicts) -> dict[str, Any]:
         "consumer_recovery_s": max(known_s, default=None) if len(known_s) == len(recoveries_s) else None,
         "consumer_lag": max(consumer.greatest_lag for consumer in consumers),
         "rebalances": _rebalances(run),
+        "commits_rewound": _commits_rewound(consumers),
+        "aborted_inputs_handled": _aborted_inputs_handled(run),
     }
+
+
+def _commits_rewound(consumers: Sequence[Progress]) -> int | None:
+    has_commits = any(position.committed for consumer in consumers for position in consumer.positions.values())
+    return sum(consumer.rewound_commits for consumer in consumers) if has_commits else None
+
+
+def _aborted_inputs_handled(run: ConsumerVerdicts) -> int | None:
+    channels = [result.channel for result in run.all if not result.consumer.shows_only_commits(result.channel)]
+    if not (run.consumers.aborted_inputs and channels):
+        return None
+    return sum(len(run.consumers.aborted_inputs & channel.handled.keys()) for channel in channels)
 
 
 def _rebalances(run: ConsumerVerdicts) -> int | None:

@@ -15,7 +15,16 @@ from kcontroller_chaos.analysis.clients.applications.stored_logs import load_log
 from kcontroller_chaos.analysis.clients.records.commands import Application, applications
 from kcontroller_chaos.analysis.health.model import step_us
 from kcontroller_chaos.analysis.tolerances import GROUP_SESSION_US, STEP_US
-from kcontroller_chaos.history.operations import CATCH_UP, CLIENT_CONSUME, INVOKE, OK, PRODUCE, TOPIC_READ, Operation
+from kcontroller_chaos.history.operations import (
+    ABORTED,
+    CATCH_UP,
+    CLIENT_CONSUME,
+    INVOKE,
+    OK,
+    PRODUCE,
+    TOPIC_READ,
+    Operation,
+)
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.cluster.records import ConsumedRecord
 from pytest_kcontroller.model import history as kinds
@@ -51,6 +60,8 @@ class Consumers:
         """When each generation of a group began."""
         self.groups = defaultdict[str, set[str]](set)
         """The groups that read each topic."""
+        self.aborted_inputs: set[bytes] = set()
+        """In a replay, the numbers and values of the inputs whose transaction was aborted on purpose."""
         self._applied: set[str] = set()
         self._update_sessions()
         self.handlers: dict[str, Callable[[Event], None]] = {
@@ -201,7 +212,9 @@ def replay(history: History) -> tuple[Consumers, Logs]:
     logs: dict[str, dict[int, Log]] = {}
     moments: list[tuple[int, Callable[[], None]]] = []
     for step in history.operations():
-        if step["f"] == PRODUCE and "n" in step:
+        if step["f"] == PRODUCE and step.get("error") == ABORTED:
+            consumers.aborted_inputs.update(as_bytes(step[name]) for name in ("n", "value") if name in step)
+        elif step["f"] == PRODUCE and "n" in step:
             numbers.add(as_bytes(step["n"]))
         elif step["f"] == CLIENT_CONSUME and step["type"] == OK and step["workload"] in consumers.all:
             moments.append((step["t_us"], partial(consumers.add_step, step)))

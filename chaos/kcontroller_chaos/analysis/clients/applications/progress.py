@@ -60,6 +60,7 @@ class Progress:
         self._rested_us = 0
         """The last time at which its clock rested."""
         self.greatest_lag = 0
+        self.rewound_commits = 0
         self.recoveries_us: dict[str, int] = {}
         """The time from each fault's healing until it had worked again in every partition."""
         self.unrecovered: dict[str, int] = {}
@@ -102,6 +103,8 @@ class Progress:
     def add_commit(self, t_us: int, partition: str, offset: int) -> None:
         """A client may commit where it starts, and Spring does so before its first fetch. That is no progress."""
         position = self.positions[partition]
+        self.rewound_commits += offset < position.last_commit
+        position.last_commit = offset
         if offset <= position.committed:
             return
         is_beyond_start = position.starts and offset not in position.starts

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from kcontroller_chaos.analysis.clients.applications.activity import activities
+from kcontroller_chaos.analysis.clients.applications.activity import activities, relayed_activity
 from kcontroller_chaos.analysis.clients.applications.consumers import FIRST_SCHEMA
 from kcontroller_chaos.analysis.clients.records.commands import applications
 from kcontroller_chaos.history.operations import CLIENT_CONSUME, CLIENT_PRODUCE, READ, WRITE
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import RunEnded
+from pytest_kcontroller.model.history import FaultApplied, RunEnded, TrafficProduced
+from pytest_kcontroller.model.history.relay import TrafficAwaited
 
 ONLY_COMMITS = "consumers-process-records"
 """The entry of `may_be_unused` that accepts a consumer which shows only commits."""
@@ -18,8 +19,11 @@ NO_CHECK = "producers-recover"
 _EXAMPLE = 'expect = [{source = "INPUT", topic = "OUTPUT"}]'
 
 
-def unchecked_application(history: History, accepted: Collection[str]) -> str:
-    """Says what was not checked in a run on brokers, unless `may_be_unused` has `accepted` that."""
+def unchecked_application(history: History, accepted: Collection[str], *, is_drill: bool = False) -> str:
+    """Says what was not checked in a run on brokers, unless `may_be_unused` has `accepted` that.
+
+    A drill asks of a silent producer only that it produces again.
+    """
     commands = applications(history)
     if not commands or history.schema < FIRST_SCHEMA or not history.of(RunEnded):
         return ""
@@ -43,8 +47,18 @@ def unchecked_application(history: History, accepted: Collection[str]) -> str:
     if NO_CHECK in accepted:
         return ""
     name, command = next(iter(commands.items()))
+    if is_drill:
+        return _unchecked_producer(history, command.describe(name))
     what = f"nothing checked the records of {command.describe(name)}"
     return f"{what}; add {_EXAMPLE}, print `produce` steps, {_accept(NO_CHECK)}"
+
+
+def _unchecked_producer(history: History, who: str) -> str:
+    if not relayed_activity(history.of(TrafficProduced)).acknowledgements:
+        return f"{who} wrote nothing to Kafka; check its address, and name its input if it has one"
+    if history.of(FaultApplied) and not history.of(TrafficAwaited):
+        return f"{who} had exited before the end, so nothing shows that it can produce after the faults"
+    return ""
 
 
 def _accept(name: str) -> str:

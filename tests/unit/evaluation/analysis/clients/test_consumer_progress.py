@@ -268,3 +268,20 @@ SKIPS = {
 @table("offsets,skip", SKIPS)
 def test_skip_of_offset_five(offsets, skip):
     assert Trail(enumerate(offsets, 1)).skip_of(5) == skip
+
+
+def test_a_drill_asks_of_a_silent_producer_that_it_writes_before_and_after_its_faults():
+    run = ConsumerRun(consumes=[])
+
+    def why():
+        return unchecked_application(run.history(), [], is_drill=True)
+
+    assert "wrote nothing to Kafka" in why()
+    writes = {"out-0": 1}
+    settings = {"client_id": "own", "acks": -1, "idempotent": True, "transactional": False}
+    run.event(1, "traffic.produced", **settings, sent=writes, acknowledged=writes, ends=writes)
+    assert not why()
+    run.fault(2, 3)
+    assert "had exited before the end" in why()
+    run.event(9, "traffic.awaited", workloads=["own"], written=["out"], healed_us=3_000_000, since_us=8_000_000)
+    assert not why()
