@@ -57,7 +57,8 @@ def main() -> None:
     args = parser.parse_args()
 
     jars = asyncio.run(release_jars(args.release, KafkaJarPaths.of()))
-    client, controller = ReservedPort(), ReservedPort()
+    client = ReservedPort()
+    controller = ReservedPort()
     with tempfile.TemporaryDirectory() as directory:
         config = {
             "process.roles": "broker,controller",

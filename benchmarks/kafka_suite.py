@@ -126,7 +126,8 @@ def main() -> None:
                 cold = time_job(job, old_tree, scratch)
                 print_row(f"{name} cold", [cold], [time_job(job, ROOT, scratch)])
                 print_row(f"{name} second", [cold], [time_job(job, ROOT, scratch)])
-            old, new = [], []
+            old = []
+            new = []
             for _ in range(args.rounds):
                 old.append(time_job(job, old_tree, scratch))
                 new.append(time_job(job, ROOT, scratch))

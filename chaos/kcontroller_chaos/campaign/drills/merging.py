@@ -45,7 +45,8 @@ class Drills:
         self._declared: Declarations = campaign.drills
         workloads = [spec.workload for spec in campaign.client_workloads]
         self._command = next(workload for workload in workloads if isinstance(workload, Command))
-        self._has_input = bool(self._command.input_topics) and any(isinstance(one, Produce) for one in workloads)
+        has_producer = any(isinstance(workload, Produce) for workload in workloads)
+        self._has_input = has_producer and bool(self._command.input_topics)
 
         own = [Path(campaign.file).parent / name for name in self._declared.also if name.endswith(SUFFIX)]
         files = known_drills(campaign.catalogue, own)
