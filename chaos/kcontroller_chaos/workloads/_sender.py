@@ -52,7 +52,8 @@ class Sender:
                 self.producer.send, self.partition, values, timestamp_ms=timestamp_ms, timeout_s=self.timeout_s
             )
             has_keys = any(keys)
-            sent = await send(values if self._needs_key and not has_keys else keys)
+            default_keys = values if self._needs_key else None
+            sent = await send(keys if has_keys else default_keys)
             if not (self._needs_key or has_keys) and (sent.type, sent.error) == (FAIL, ErrorCode.INVALID_RECORD.name):
                 self._needs_key = True  # the topic is compacted; with unique keys, it keeps every record
                 sent = await send(values)

@@ -12,6 +12,7 @@ from confluent_kafka import Consumer, Producer
 
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.faults._applications import ApplicationFault
 from kcontroller_chaos.faults._requests import RequestFault
 from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller.cluster.support import KRAFT
@@ -122,7 +123,7 @@ ON_KAFKA_4 = [
     for fault in kind.classes
     if set(fault.needs) <= set(KRAFT)
     and fault.min_cluster_nodes <= 3
-    and not (fault.needs_program or fault.on_zookeeper or issubclass(fault, RequestFault))
+    and not (fault.needs_program or fault.on_zookeeper or issubclass(fault, RequestFault | ApplicationFault))
 ]
 
 

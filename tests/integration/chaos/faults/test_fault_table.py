@@ -23,7 +23,8 @@ SIM_ONLY = ("late_ephemerals", *POWER_FAILURES)
 SIZED = ("disk_full",)
 BUILTIN_ONLY = ("clock_jump", "drop_reply", "hold", "hold_request", "produce_error", "session_expiry:client")
 STALLS = ("stall:controller-events", "stall:sender")
-NOWHERE = ("request_error", "zookeeper_wipe")
+INPUTS = tuple(f"input:{mode}" for mode in ("burst", "aborted", "repeated", "tombstone", "malformed"))
+NOWHERE = ("request_error", "zookeeper_wipe", "evict", "scale_out", *INPUTS)
 """These need a user's client or service."""
 UNSUPPORTED = {
     "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINER_ONLY, *SERVERS, "zookeeper_isolate_server"),

@@ -30,6 +30,8 @@ NOT_DRAWN = {
         *("thresholds.max_respawns", "thresholds.max_unexplained_respawns"),
         "target workload",
         "campaign.restarts_wait",
+        *(f"drills.{name}" for name in keys.DRILLS.names),
+        *(f"drill.{name}" for name in keys.DRILL.names),
         *(f"command.{key.name}" for key in COMMAND),
         *("kind command", "kind no_lost_writes", "kind one_writer", "kind steps_down_within", "invariants.max_gap_s"),
         "kind healthy_after_healing",
