@@ -104,3 +104,7 @@ def verdict() -> Column:
 
 LAPSED = "nullif(concat_ws('; ', result.lapsed), '')"
 """The known failures that a run would have matched, had their date not passed."""
+
+_OWN_FAULT = "filter(result.faults, f -> f.id = info.campaign.drill AND f.status = 'skipped')"
+NOT_APPLICABLE = f"if(info.campaign.drill IS NOT NULL AND result.overall = 'held', get({_OWN_FAULT}, 0).why, NULL)"
+"""Why a drill skipped its own fault, so that its verdict says nothing."""

@@ -65,7 +65,7 @@ _OUTAGE = {
 }
 _CLIENT_EFFECT = _struct(
     fault=_TEXT,
-    errors=ArrayType(_struct(**_strings("kind", "error"), count=_NUMBER)),
+    errors=ArrayType(_struct(**_strings("kind", "error"), count=_NUMBER, request=_TEXT)),
     **_numbers("slowest_us", "before_us"),
 )
 _FIGURE = {**_strings("label", "unit"), "lower_is_better": BooleanType()}
@@ -86,7 +86,9 @@ RUN_JSON: Final = _struct(
     seed=_NUMBER,
     controllers=_NUMBER,
     campaign=_struct(
-        **_strings("name", "file", "sha256"), named=_struct(seeds=_NUMBER, entries=ArrayType(_NAMED_ENTRY))
+        **_strings("name", "file", "sha256"),
+        named=_struct(seeds=_NUMBER, entries=ArrayType(_NAMED_ENTRY)),
+        drill=_TEXT,
     ),
     schedule=_struct(sha256=_TEXT),
     kafka_compat=ArrayType(_TEXT),
@@ -124,6 +126,7 @@ VERDICTS_JSON: Final = _struct(
         **_numbers("acknowledged", "lost", "expected", "expected_lost", "abandoned"),
         lost_by_cause=MapType(_TEXT, _NUMBER),
         client_unavailable_s=DoubleType(),
+        consumer_recoveries_s=MapType(_TEXT, DoubleType()),
     ),
     **_strings("overall", "unexpected", DAMAGED),
     failovers=ArrayType(
@@ -177,8 +180,13 @@ RUNS: Final = _struct(
     duration_us=_NUMBER,
 )
 #: The last columns of `runs`, which follow the built-in figures.
-RUNS_END: Final = _struct(**_strings("setup_key", "branch", "cause", "cause_key"), started_at=TimestampType())
-FAULTS: Final = _struct(**_KEY, fault=_TEXT, **FAULT_FIELDS, **RECOVERY_FIELDS)
+RUNS_END: Final = _struct(
+    **_strings("setup_key", "branch", "cause", "cause_key"),
+    started_at=TimestampType(),
+    **_strings("drill", "not_applicable"),
+)
+_FAULT_FIGURES = {**_strings("request", "request_error"), "requests_hit": _NUMBER, "consumer_recovery_s": DoubleType()}
+FAULTS: Final = _struct(**_KEY, fault=_TEXT, **FAULT_FIELDS, **RECOVERY_FIELDS, **_FAULT_FIGURES)
 ELECTIONS: Final = _struct(**_KEY, **_ELECTION)
 INVARIANTS: Final = _struct(**_KEY, invariant=_TEXT, **_INVARIANT)
 FIGURES: Final = _struct(**_KEY, figure=_TEXT, **_FIGURE, value=DoubleType())

@@ -16,6 +16,7 @@ from kcontroller_reports.columns import (
     DEFAULT_ASSIGNMENT,
     DETAIL,
     DURATION_US,
+    NOT_APPLICABLE,
     SETTINGS,
     SETUP_KEY,
     UNFINISHED,
@@ -74,6 +75,8 @@ _RUN_COLUMNS = {
     **{f"campaign_{name}": f"info.campaign.{name}" for name in ("file", "sha256")},
     **{name: f"info.{name}" for name in ("commit", "branch", "started", "ended")},
     "started_at": "try_to_timestamp(info.started)",
+    "drill": "info.campaign.drill",
+    "not_applicable": NOT_APPLICABLE,
     "setup_key": SETUP_KEY,
     "default_assignment": DEFAULT_ASSIGNMENT,
     "duration_us": f"if({DURATION_US} >= 0, {DURATION_US}, NULL)",
@@ -93,20 +96,31 @@ def run_table(runs: DataFrame) -> DataFrame:
 
 
 def fault_table(rows: DataFrame) -> DataFrame:
-    """Returns one row per fault of a run, with its recovery times."""
+    """Returns one row per fault of a run, with its recovery times and the requests that it hit."""
     # A fault on two nodes has two rows with one id. A recovery belongs to the row whose effect started it.
     starts = "transform(result.recovery, r -> concat_ws(' ', r.start_us, r.fault))"
     position = "array_position(starts, concat(f.observed_us, ' ', f.id))"
+    effect = "get(client_effects, int(array_position(client_effects.fault, f.id)) - 1)"
+    results = "result.recovery", "result.client_effects", "result.records.consumer_recoveries_s", f"{starts} AS starts"
     return (
-        rows.selectExpr(*_KEY, "result.faults", "result.recovery", f"{starts} AS starts")
-        .selectExpr(*_KEY, "recovery", "starts", "explode(sort_array(faults)) AS f")
+        rows.selectExpr(*_KEY, *results, "explode(sort_array(result.faults)) AS f")
         .where("f.id IS NOT NULL")
-        .selectExpr(*_KEY, "f", f"get(recovery, int({position}) - 1) AS r")
+        .selectExpr(
+            *_KEY,
+            "f",
+            f"get(recovery, int({position}) - 1) AS r",
+            f"filter({effect}.errors, e -> e.request IS NOT NULL) AS hits",
+            "try_element_at(consumer_recoveries_s, f.id) AS consumer_recovery_s",
+        )
         .selectExpr(
             *_KEY,
             "f.id AS fault",
             *(f"f.{name}" for name in schemas.FAULT_FIELDS),
             *(f"r.{name}" for name in schemas.RECOVERY_FIELDS),
+            "get(hits, 0).request AS request",
+            "nullif(get(hits, 0).error, '') AS request_error",
+            "nullif(aggregate(hits, 0L, (total, e) -> try_add(total, e.count)), 0L) AS requests_hit",
+            "consumer_recovery_s",
         )
     )
 

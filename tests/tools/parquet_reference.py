@@ -30,6 +30,7 @@ _TABLES = {
         "setup_key": "The setup across commits",
         "cause": "The name of the first violated invariant, or another reason; null if held or unfinished",
         "cause_key": "`cause`, with a reason's numbers masked",
+        "drill not_applicable": "The name of its drill, and why that skipped its own fault",
     },
     "faults": {
         "fault kind mode target node": "The fault's id and definition; one row per node",
@@ -39,6 +40,8 @@ _TABLES = {
             "Steps and duration of the [recovery](docs/4-internals/figures.md#recovery-time)"
         ),
         "recovered": "`yes`, `no` or `nothing to recover` (no election)",
+        "request request_error requests_hit": "The requests that it hit on Kafka's brokers: their API, error and number",
+        "consumer_recovery_s": "From its healing until the consumers had worked again",
     },
     "elections": {
         "epoch node session zxid": "The new controller and its transaction",

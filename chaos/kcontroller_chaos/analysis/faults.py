@@ -191,16 +191,18 @@ def describe_faults(history: History, from_us: int, to_us: int, since_us: int = 
 
     Those that began before `since_us` belong to earlier tests of a shared cluster, and are left out.
     """
-    begun = [fault for fault in all_fault_periods(history) if fault.asked_us <= to_us]
-    of_this_test = [fault for fault in begun if fault.asked_us >= since_us]
-    if not of_this_test:
-        return "before any fault of this test" if begun else "before any fault"
+    faults = faults_behind(history, from_us, to_us, since_us)
+    if not faults:
+        return "before any fault of this test" if faults_behind(history, from_us, to_us) else "before any fault"
+    names = abridge(list(dict.fromkeys(map(str, faults))), " and ", limit=3)
+    return f"during {names}" if faults[0].to_us >= from_us else f"after {names}"
 
-    active = dict.fromkeys(str(fault) for fault in of_this_test if fault.to_us >= from_us)
-    if active:
-        return f"during {abridge(list(active), ' and ', limit=3)}"
-    last = max(of_this_test, key=lambda fault: fault.to_us)
-    return f"after {last}"
+
+def faults_behind(history: History, from_us: int, to_us: int, since_us: int = -FOREVER) -> list[FaultPeriod]:
+    """Returns what `describe_faults` names."""
+    begun = [fault for fault in all_fault_periods(history) if since_us <= fault.asked_us <= to_us]
+    active = [fault for fault in begun if fault.to_us >= from_us]
+    return active if active or not begun else [max(begun, key=lambda fault: fault.to_us)]
 
 
 def list_faults(history: History, since_us: int = -FOREVER) -> str:

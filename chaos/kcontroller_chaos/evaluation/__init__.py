@@ -17,7 +17,7 @@ The verdict:
 The explanation:
     explain          the text of a failure for the terminal
     windows          selecting the events around a failure
-    timeline         building timeline.json
+    timeline         building timeline.json; `application_timeline` adds the applications
     notes            notes on links, clock steps and faults
     stale_leaders    the note on replaced leaders that clients could still reach
     refusals         the requests that nodes rejected

@@ -25,6 +25,8 @@ STATES = {
     "another fault": "Another fault was applied and not yet healed",
 }
 """Name -> description, in display order."""
+ZOOKEEPER_STATES = ("no controller", "controller failover")
+"""Kafka 4's controller is a process of its own, which no fault reaches."""
 
 
 def fault_states(

@@ -271,11 +271,59 @@ class Window(TypedDict):
     events: list[WindowEvent]
 
 
+class Cause(TypedDict):
+    """What preceded the failure of an application: its last progress, and the ids of the faults from then on."""
+
+    progress_us: int | None
+    faults: list[str]
+
+
 class FailureWindow(Window):
     about: Literal["invariant", "fault"]
     name: str
     partition: str | None
     nodes: list[int]
+    application: NotRequired[Cause]
+
+
+class ProcessSpan(Span):
+    copy: int
+    status: int | None
+    logs: dict[str, list[str]]
+    """The last lines of each of its files."""
+
+
+class AssignmentSpan(Span):
+    copy: int | None
+    """None if the member may belong to several copies."""
+    partitions: list[str]
+
+
+class MessageEntry(TypedDict):
+    """A message that an application mishandled. One that it only declared has no partition."""
+
+    state: Literal["lost", "skipped", "not handled", "repeated"]
+    value: str
+    partition: str | None
+    offset: int | None
+    when: str
+
+
+class ApplicationEntry(TypedDict):
+    """A `command` workload on Kafka."""
+
+    workload: str
+    command: str
+    copies: int
+    processes: list[ProcessSpan]
+    assignments: list[AssignmentSpan]
+    lags: list[tuple[int, int]]
+    """The time and the new value of each change. It is empty without input."""
+    progress_us: int | None
+    messages: list[MessageEntry]
+    """The first ones in each state."""
+    counts: dict[str, int]
+    """The number of messages in each state."""
 
 
 class Timeline(TypedDict):
@@ -292,6 +340,7 @@ class Timeline(TypedDict):
     faults: list[TimelineFault]
     windows: list[FailureWindow]
     clients: NotRequired[list[ClientSpan]]
+    applications: NotRequired[list[ApplicationEntry]]
 
 
 def notes_with(verdicts: Verdicts | None, *codes: NoteCode) -> list[CodedNote]:

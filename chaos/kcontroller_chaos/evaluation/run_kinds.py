@@ -27,7 +27,7 @@ from kcontroller_chaos.evaluation.recovery import FaultKey, FaultRecord, recover
 from kcontroller_chaos.evaluation.respawns import respawns
 from kcontroller_chaos.history.operations import COMMAND, OK, STOPPED
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import RunStarted, WorkloadStarted
+from pytest_kcontroller.model.history import RequestDisturbed, RunStarted, WorkloadStarted
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -125,7 +125,7 @@ def _client_effects(history: History, records: RecordCounts | None) -> list[Clie
         WriteResult(write.start_us, write.end_us, None if write.outcome == OK else write.error, not write.implied)
         for write in writes
     ]
-    return client_effects(history, results) if results else None
+    return client_effects(history, results) if results or history.of(RequestDisturbed) else None
 
 
 def _client_figures(history: History, records: RecordCounts | None) -> Figures:

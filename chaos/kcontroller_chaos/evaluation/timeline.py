@@ -13,6 +13,7 @@ from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
 from kcontroller_chaos.analysis.clients.programs.write_availability import write_availability
+from kcontroller_chaos.analysis.clients.records.commands import applications
 from kcontroller_chaos.analysis.facts.changes import ControllerChange, StateChange, TopicChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.ownership.leadership_claims import claims
@@ -67,6 +68,11 @@ def timeline(history: History, findings: Findings) -> Timeline:
         result["clients"] = analyse(history).clients
     elif (writes := write_availability(history)) is not None:
         result["clients"] = writes.clients
+    if applications(history) and "failovers" not in findings:  # the clients of a service are not under test
+        # Most campaigns have no application.
+        from kcontroller_chaos.evaluation.application_timeline import application_entries
+
+        result["applications"] = application_entries(history)
     return result
 
 

@@ -1,6 +1,7 @@
 """Selects the events within two seconds of a failure's witness, and renders each as one line.
 
 The window of lost records begins earlier if that includes the fault that led to the loss.
+That of an application begins at its last progress, or at the fault before that.
 That of an outage lasts until its end, and has the expiries and the changes of the leader in it.
 
 If there are too many, the nearest events of the affected partition come first. The others follow by the rank of their kind,
@@ -14,8 +15,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos.analysis.facts.replay import facts_of
+from kcontroller_chaos.analysis.faults import faults_behind
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import InvariantEntry, Outcome, node_of
-from kcontroller_chaos.evaluation.documents import FailureWindow, FaultEntry, Findings, Window
+from kcontroller_chaos.evaluation.documents import Cause, FailureWindow, FaultEntry, Findings, Window
 from kcontroller_chaos.evaluation.recovery import fault_failed
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
@@ -42,6 +45,8 @@ MAX_NODES = 4
 _OUTAGE_LIMIT = "max_longest_outage_s"
 #: A witness with one of these keys has the time of a deadline or of a client's operation.
 _NO_EVENT = {"due_us", "from_us", "operation", "offset", "writes"}
+#: A witness with one of these keys blames a user's application.
+_APPLICATION = {"consumer", "workload", "workloads"}
 
 Witness = Mapping[str, Any]
 _ParsedEvent = tuple[Event, HistoryEvent | None]
@@ -57,6 +62,8 @@ def failure_windows(history: History, findings: Findings, nodes: Mapping[str, in
 
 def _invariant_window(history: History, entry: InvariantEntry, nodes: Mapping[str, int]) -> FailureWindow:
     witness = entry.get("witness") or {}
+    if witness.keys() & _APPLICATION and witness.get("t_us") is not None:
+        return _application_window(history, entry["name"], witness, nodes)
     path = None if witness.get("path") is None else str(witness["path"])
     partition = _partition(witness)
     focus = Focus(nodes, partition, path=path)
@@ -74,6 +81,19 @@ def _invariant_window(history: History, entry: InvariantEntry, nodes: Mapping[st
     for fault in faults:
         window["from_us"] = max(0, min(window["from_us"], int(fault["t_us"]) - _LEAD_US))
     return {"about": "invariant", "name": entry["name"], "partition": partition, "nodes": affected, **window}
+
+
+def _application_window(history: History, name: str, witness: Witness, nodes: Mapping[str, int]) -> FailureWindow:
+    at_us = witness["t_us"]
+    progress_us = witness.get("progress_us", witness.get("last_ack_us"))
+    faults = faults_behind(history, progress_us or at_us, at_us)
+    since_us = min([progress_us or at_us, *(fault.asked_us for fault in faults)])
+    injections = {(fault.fault, fault.applied_us) for fault in faults}
+    named: list[Event] = [event for event in history.of(FaultApplied) if (event["fault"], event["t_us"]) in injections]
+    partition = _partition(witness)
+    window = _window(history, Focus(nodes, partition), named[:MAX_NODES], at_us, [], since_us=since_us)
+    cause = Cause(progress_us=progress_us, faults=list(dict.fromkeys(event["fault"] for event in named)))
+    return {"about": "invariant", "name": name, "partition": partition, "nodes": [], "application": cause, **window}
 
 
 def _outage_events(history: History, witness: Witness, partition: str, from_us: int, to_us: int) -> list[Event]:
@@ -244,12 +264,13 @@ def _window(
     at_us: int,
     nodes: list[int],
     context: Sequence[Event] = (),
+    since_us: int = FOREVER,
     until_us: int = 0,
 ) -> Window:
     """Marks `witnesses`. They and the events of `context` are always included."""
     marked = {id(event) for event in witnesses}
     proof = marked | {id(event) for event in context}
-    first_us = at_us - RADIUS_US
+    first_us = min(since_us, at_us) - RADIUS_US
     until_us = max(at_us, until_us)
     ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=until_us + RADIUS_US)
     last_us = max(until_us, min(until_us + RADIUS_US, ended_us))  # leave out the teardown

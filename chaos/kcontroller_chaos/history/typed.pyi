@@ -707,6 +707,18 @@ class WorkloadExitedLine(Line):
     workload: ReadOnly[str]
     copy: ReadOnly[int]
 
+class WorkloadProcessEndedLine(Line):
+    kind: ReadOnly[Literal["workload.process-ended"]]
+    workload: ReadOnly[str]
+    copy: ReadOnly[int]
+    status: ReadOnly[int | None]
+    logs: ReadOnly[Mapping[str, list[str]]]
+
+class WorkloadProcessStartedLine(Line):
+    kind: ReadOnly[Literal["workload.process-started"]]
+    workload: ReadOnly[str]
+    copy: ReadOnly[int]
+
 class WorkloadRespawnedLine(Line):
     kind: ReadOnly[Literal["workload.respawned"]]
     workload: ReadOnly[str]
@@ -1064,6 +1076,10 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.WorkloadCrashed], /) -> tuple[WorkloadCrashedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadExited], /) -> tuple[WorkloadExitedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.WorkloadProcessEnded], /) -> tuple[WorkloadProcessEndedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.WorkloadProcessStarted], /) -> tuple[WorkloadProcessStartedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.WorkloadRespawned], /) -> tuple[WorkloadRespawnedLine, ...]: ...
     @overload

@@ -6,7 +6,7 @@ Any other error of a `command` ends the run with the verdict environment. Only r
 from __future__ import annotations
 
 from kcontroller_chaos.analysis.clients.applications.activity import FIRST_SCHEMA, activities
-from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import consumer_verdicts
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import consumer_verdicts, further_findings
 from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature
 from kcontroller_chaos.analysis.faults import all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
@@ -39,7 +39,7 @@ class ApplicationsStayUp(Invariant):
         proven = [crash for crash, doubt in zip(crashes, doubts, strict=True) if not doubt]
         if proven:
             first = proven[0]
-            more = f" (and {len(proven) - 1} more)" if len(proven) > 1 else ""
+            more = further_findings(len(proven) - 1)
             witness = {"t_us": first["t_us"], "workload": first["workload"], "copy": first["copy"]}
             seen = _describe(history, first) + more
             return Verdict.violated(

@@ -25,6 +25,7 @@ class ExpectedMessagesArrive(Invariant):
     def check(self, history: History) -> Verdict:
         # Most campaigns do not need the checker.
         from kcontroller_chaos.analysis.clients.applications.arrivals import PROGRESS, arrivals
+        from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import further_findings
 
         result = arrivals(history)
         violations = [finding for finding in result.findings if not finding.is_doubt]
@@ -35,7 +36,7 @@ class ExpectedMessagesArrive(Invariant):
         examples = []
         for check, count in counts.items():
             first = next(finding for finding in violations if finding.check == check)
-            more = f" (and {count - 1:,} more)" if count > 1 else ""
+            more = further_findings(count - 1)
             examples.append(f"{first.text}{more}" if first.kind == PROGRESS else f"{check}: {first.text}{more}")
         violated = result.first_violation or Verdict.violated(0, seen="", where="the final logs", witness={})
         witness = {**(violated.witness or {}), "violated": dict(counts)}

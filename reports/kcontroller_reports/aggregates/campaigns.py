@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from kcontroller_chaos.campaign.builtin import PREFIX
+from kcontroller_reports.aggregates.drills import DrillFigures, combined
 from kcontroller_reports.aggregates.grouping import grouped
 
 _BETWEEN = " · "
@@ -34,6 +35,7 @@ class PartCount:
     runs: int
     known: int
     batches: Sequence[str]
+    drill: DrillFigures | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +50,7 @@ class CampaignRow:
     outcomes: dict[str, int]  # the number of runs
     known: int  # the number of runs whose violations are all known failures
     batches: frozenset[str]  # the ids of the commands that started its runs
+    drill: DrillFigures | None = None
 
     @property
     def total(self) -> int:
@@ -77,6 +80,7 @@ def campaign_rows(counts: Sequence[PartCount]) -> tuple[CampaignRow, ...]:
             outcomes=dict(outcomes),
             known=sum(count.known for count in its),
             batches=frozenset(batch for count in its for batch in count.batches),
+            drill=combined([count.drill for count in its if count.drill]),
         )
         rows.append(row)
     return tuple(rows)

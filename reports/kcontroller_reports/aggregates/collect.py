@@ -15,7 +15,7 @@ from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import coverage_matrix
-from kcontroller_reports.aggregates.current import current_campaigns, has_several_campaigns
+from kcontroller_reports.aggregates.current import current_campaigns, needs_campaign_rows
 from kcontroller_reports.aggregates.failures import LIMITS_BY_NAME, Consequence, Failure, PluginBug, failure_rows
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, figure_rows, invariant_rows
 from kcontroller_reports.aggregates.grouping import grouped
@@ -110,7 +110,7 @@ def _campaign_figures(runs: DataFrame, summary: Summary, threads: Executor) -> C
     """Repeats the first screen's queries with campaign rows in place of setups. Returns None if those are the same."""
     rows = current_campaigns(summary)
     setups = [{part.setup for part in row.parts} for row in rows]
-    if not has_several_campaigns(summary) and all(len(its) == 1 for its in setups):
+    if not needs_campaign_rows(summary) and all(len(its) == 1 for its in setups):
         return None
     keys = {"\n".join(part): row.key for row in rows for part in row.parts}
     part = F.expr(r"concat_ws('\n', setup, coalesce(campaign, ''), coalesce(campaign_file, ''))")

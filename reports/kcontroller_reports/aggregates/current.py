@@ -18,9 +18,10 @@ def current_campaigns(summary: Summary) -> list[CampaignRow]:
     return [row for row in summary.campaigns if row.parts[0].setup in current]
 
 
-def has_several_campaigns(summary: Summary) -> bool:
-    """Returns whether the current setups ran more than one campaign."""
-    return len({row.title for row in current_campaigns(summary)}) > 1
+def needs_campaign_rows(summary: Summary) -> bool:
+    """Returns whether the current setups ran a drill, or more than one campaign."""
+    rows = current_campaigns(summary)
+    return len({row.title for row in rows}) > 1 or any(row.drill for row in rows)
 
 
 def newest_first(summary: Summary) -> list[Setup]:

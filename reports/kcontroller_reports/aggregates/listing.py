@@ -14,7 +14,6 @@ from kcontroller_chaos.history.former import MISSPELT_CHECK
 from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.run import Run
 from kcontroller_reports.aggregates.summary import (
-    FAILING,
     OUTCOMES,
     SHOWN_FAILING_RUNS,
     SHOWN_HELD_RUNS,
@@ -103,7 +102,7 @@ class Examples:
     def added_to(self, summary: Summary, of_failures: Sequence[Run]) -> Summary:
         """Returns `summary` with the selected runs. `of_failures` are the examples of its first failures."""
         worst = [run for runs in self._by_outcome.values() for run in runs][:SHOWN_RUNS]
-        others = [run for run in worst if run.outcome in FAILING and run not in of_failures]
+        others = [run for run in worst if run.outcome != Outcome.HELD and run not in of_failures]
         with_directory = [run for run in self._held.values() if run.location is not None]
         held = with_directory or list(self._held.values())  # for a packed run, the page explains why it has no plot
         plotted = (*[*of_failures, *others][:SHOWN_FAILING_RUNS], *held)

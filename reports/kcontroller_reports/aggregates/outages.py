@@ -13,9 +13,10 @@ from kcontroller_reports.aggregates.figures import aggregate
 
 @dataclass(frozen=True, slots=True)
 class ClientErrors:
-    kind: str  # failed, rejected or unanswered
+    kind: str  # failed, rejected, unanswered or delayed
     error: str  # empty if it has no name
     count: int
+    request: str | None = None  # the API of the requests that a fault hit on Kafka's brokers
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +37,8 @@ class FaultOutage:
     errors: tuple[ClientErrors, ...] = ()  # the most frequent first
     slowest_us: int | None = None
     before_us: int | None = None  # the usual latency before the fault that had the slowest write
+    consumer_recovery_s: float | None = None  # the longest
+    unrecovered: int = 0  # the faults after which a consumer never worked again
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,9 +83,13 @@ _NO_FAULT = "array(named_struct('id', '', 'fault', string(NULL), 'parameters', a
 _NOT_KNOWN = -1
 """Stands for a timeout that was not stored, because Spark's sets omit nulls."""
 _REQUEST_TIMEOUTS = f"transform(coalesce(request_timeouts_s, array(NULL)), s -> coalesce(s, {_NOT_KNOWN}))"
-_ERROR_SUMS = """transform(slice(array_distinct(transform(errors, e -> struct(e.kind, e.error))), 1, 100), name -> struct(
-    name.kind, name.error, aggregate(filter(errors, e -> e.kind = name.kind AND e.error = name.error), 0L,
-    (total, e) -> try_add(total, e.count)) AS count))"""
+_ERROR_NAMES = "slice(array_distinct(transform(errors, e -> struct(e.kind, e.error, e.request))), 1, 100)"
+_ERROR_SUMS = f"""transform({_ERROR_NAMES}, name -> struct(
+    name.kind, name.error,
+    aggregate(
+        filter(errors, e -> struct(e.kind, e.error, e.request) <=> name), 0L, (total, e) -> try_add(total, e.count)
+    ) AS count,
+    name.request))"""
 _TOTAL_S = "coalesce(result.records.client_unavailable_s, result.figures.client_unavailable_s)"
 
 
@@ -96,6 +103,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
         "result.outages.*",
         "transform(result.outages.longest, o -> coalesce(o.fault, '')) AS ids",
         "result.client_effects",
+        "result.records.consumer_recoveries_s",
         f"if(result.outages IS NULL AND abs({_TOTAL_S}) <= {MAX_VALUE}, {_TOTAL_S}, NULL) AS total_s",
         f"concat({_NO_FAULT}, coalesce({_APPLIED}, array())) AS faults",
     )
@@ -103,6 +111,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
         "*",
         "get(longest, int(array_position(ids, id)) - 1) AS o",
         "get(client_effects, int(array_position(client_effects.fault, id)) - 1) AS effect",
+        "try_element_at(consumer_recoveries_s, id) AS recovery_s",
     )
     groups = aggregate(
         per_fault.groupBy("setup", "fault"),
@@ -114,6 +123,8 @@ def summarize_outages(runs: DataFrame) -> Outages:
         with_writes="count(effect.errors)",
         errors="flatten(collect_list(effect.errors))",
         slowest="max(struct(effect.slowest_us, effect.before_us))",
+        recovery_s=f"max(if(abs(recovery_s) <= {MAX_VALUE}, recovery_s, NULL))",
+        unrecovered="count_if(recovery_s IS NULL AND map_contains_key(consumer_recoveries_s, id))",
         is_service="any(is_service)",
         is_apache_kafka="any(is_apache_kafka)",
         is_kraft="any(is_kraft)",
@@ -136,7 +147,7 @@ def summarize_outages(runs: DataFrame) -> Outages:
 
 def _fault_outage(row: Row) -> FaultOutage:
     is_fault = row["fault"] is not None
-    errors = [ClientErrors(*entry) for entry in row["errors"] if None not in entry]
+    errors = [ClientErrors(*entry) for entry in row["errors"] if None not in entry[:3]]
     return FaultOutage(
         setup=row["setup"],
         fault=row["fault"],
@@ -152,6 +163,8 @@ def _fault_outage(row: Row) -> FaultOutage:
         errors=tuple(sorted(errors, key=lambda entry: (-entry.count, entry.kind, entry.error))),
         slowest_us=row["slowest"]["slowest_us"],
         before_us=row["slowest"]["before_us"],
+        consumer_recovery_s=row["recovery_s"],
+        unrecovered=row["unrecovered"],
     )
 
 

@@ -9,7 +9,8 @@ from pyspark.sql import DataFrame, Row
 
 from kcontroller_reports.aggregates.figures import aggregate
 
-ANOMALIES = ("abandoned", "records_duplicated", "records_skipped", "records_reprocessed")
+SKIPPED = "records_skipped"
+ANOMALIES = ("abandoned", "records_duplicated", SKIPPED, "records_reprocessed")
 
 
 @dataclass(frozen=True, slots=True)

@@ -47,6 +47,8 @@ class Run:
     default_assignment: bool = False  # the user did not choose `assignment`
     plugin_modules: Sequence[str] = ()  # the values of `--plugin`
     longest_outage_us: int | None = None  # None if outages were not measured
+    drill: str | None = None
+    not_applicable: str | None = None  # why a drill that held had skipped its own fault
 
     @property
     def outcome(self) -> str:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.campaigns import Part, PartCount, campaign_rows
+from kcontroller_reports.aggregates.drills import DRILL_FIGURES, DrillFigures
 from kcontroller_reports.aggregates.figures import aggregate
 from kcontroller_reports.aggregates.history.missing import PLANNED, may_lack_runs
 from kcontroller_reports.aggregates.programs import HAS_PROGRAM_FIGURES
@@ -43,6 +45,7 @@ class Tally:
     file: str | None = None
     sha256: str | None = None
     batches: Sequence[str] = ()
+    drill: Mapping[str, Any] | None = None  # the fields of DrillFigures
 
 
 def count_runs(rows: DataFrame) -> Summary:
@@ -68,6 +71,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "with_service": f"count_if({HAS_PROGRAM_FIGURES})",
         "key": "max(setup_key)",
         "batches": "collect_set(info.plan.batch)",
+        "drill": DRILL_FIGURES,
     }
     groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
     (total,) = (
@@ -141,6 +145,7 @@ def _part_count(tally: Tally, label: str) -> PartCount:
         runs=tally.runs,
         known=tally.known,
         batches=tally.batches,
+        drill=DrillFigures(**tally.drill) if tally.drill else None,
     )
 
 

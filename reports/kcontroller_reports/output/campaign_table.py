@@ -12,10 +12,11 @@ from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.aggregates.limits import LOSS_LIMITS, LimitResult
 from kcontroller_reports.aggregates.programs import Writes
-from kcontroller_reports.aggregates.records import Records
+from kcontroller_reports.aggregates.records import SKIPPED, Records
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import rounded_beside, shorten, with_plain_options
 from kcontroller_reports.output.campaign_views import view_of
+from kcontroller_reports.output.drill_table import DrillLine, drill_line, drill_table
 from kcontroller_reports.output.impact import Impact, build_impact, impact_notes, outage_length
 from kcontroller_reports.output.limit_cells import LIMIT_MARKS, amount_text, limit_cell, runs_text, worst_text
 from kcontroller_reports.output.loss_lines import count_lost
@@ -71,17 +72,29 @@ class CampaignDetails:
 @dataclass(frozen=True, slots=True)
 class Campaigns:
     table: Table
+    drills: Table
     notes: tuple[Cell, ...]  # the losses and gaps of the user's campaigns, and why the built-in ones have no figures
     details: tuple[CampaignDetails, ...]  # of the first rows
+
+    @property
+    def tables(self) -> list[Table]:
+        return [table for table in (self.drills, self.table) if table.rows]
+
+    @property
+    def lines(self) -> list[CampaignLine | DrillLine]:
+        return [*self.drills.rows, *self.table.rows]
 
 
 def build_campaigns(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> Campaigns:
     """Returns the table of the current setups: the rows that fail the job, red ones first, then the user's others."""
     rows = current_campaigns(summary)
-    own = [row for row in rows if not row.is_builtin]
-    builtin = _by_command([row for row in rows if row.is_builtin])
-    shown_setups = _setup_labels([*own, *builtin])
-    runs = {row.key: _runs(row, _lacks(row, [*own, *builtin], shortfalls)) for row in (*own, *builtin)}
+    drills = [row for row in rows if row.drill]
+    own = [row for row in rows if not (row.is_builtin or row.drill)]
+    builtin = _by_command([row for row in rows if row.is_builtin and not row.drill])
+    listed = [*drills, *own, *builtin]
+    shown_setups = _setup_labels(listed)
+    runs = {row.key: _runs(row, _lacks(row, listed, shortfalls)) for row in listed}
+    drill_lines = [drill_line(row, shown_setups[row.key], runs[row.key], summary.history) for row in drills]
     lines = [_line(row, shown_setups[row.key], runs[row.key], view_of(summary, [row])) for row in own]
     lines.sort(key=lambda line: not line.warns)
     lines += [CampaignLine(row.title, shown_setups[row.key], runs[row.key]) for row in builtin]
@@ -94,7 +107,7 @@ def build_campaigns(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> C
     if builtin:
         notes.append(Cell(_BUILTIN, "soft"))
     details = (_details(names[row.key], view_of(summary, [row])) for row in rows[:_MAX_DETAILS])
-    return Campaigns(_table(lines), tuple(notes), tuple(details))
+    return Campaigns(_table(lines), drill_table(drill_lines), tuple(notes), tuple(details))
 
 
 def _details(title: str, view: Summary) -> CampaignDetails:
@@ -220,6 +233,8 @@ def _lost(view: Summary, limits: Sequence[LimitResult]) -> Cell:
     if messages := sum(entry.expected_lost or 0 for entry in view.records):
         expected = sum(entry.expected for entry in view.records)
         return Cell(f"{messages:,} of {expected:,} expected", "violated")
+    if skipped := sum(entry.anomalies.get(SKIPPED, 0) for entry in view.records):
+        return Cell(f"{lost:,} lost and {skipped:,} skipped" if lost else f"{skipped:,} skipped", "violated")
     if any(entry.expected and entry.expected_lost is None for entry in view.records) and not lost:
         return Cell("unknown", "unknown")
     if lost:

@@ -9,8 +9,9 @@ from matplotlib.axes import Axes
 from matplotlib.ticker import FuncFormatter, MaxNLocator, NullLocator
 
 from kcontroller_chaos.evaluation.recovery import SKIPPED
+from kcontroller_reports.formatting import milliseconds
 from kcontroller_reports.output.drawing import LINE, SOFT, TEXT, VIOLATED, FaultStyles, figure, svg
-from kcontroller_reports.output.plots import WIDE, FaultLayout
+from kcontroller_reports.output.gantt import WIDE, FaultLayout
 from kcontroller_reports.output.timelines import Requests, Timeline
 
 # Sizes in inches.
@@ -67,11 +68,20 @@ def _draw_latency(axes: Axes, buckets: Sequence[Requests]) -> None:
     axes.set_yscale("log")
     for name, colour, width, values in series:
         axes.stairs(*_steps(buckets, values), baseline=None, color=colour, linewidth=width, label=name)
+    _mark_slowest(axes, buckets)
     axes.yaxis.set_major_formatter(FuncFormatter(lambda ms, _: f"{ms:g} ms" if ms < 1000 else f"{ms / 1000:g} s"))
     axes.yaxis.set_minor_locator(NullLocator())
     axes.tick_params(axis="x", labelbottom=False)
     axes.set_ylabel("write\nlatency", rotation=0, ha="right", va="center")
-    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncols=2, frameon=False, borderaxespad=0, fontsize=7.5)
+    axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncols=3, frameon=False, borderaxespad=0, fontsize=7.5)
+
+
+def _mark_slowest(axes: Axes, buckets: Sequence[Requests]) -> None:
+    slowest = max(buckets, key=lambda bucket: bucket.max_ms or 0)
+    if slowest.max_ms:
+        middle_s = (slowest.from_us + slowest.to_us) / 2e6
+        label = f"slowest write, {milliseconds(slowest.max_ms * 1000)}"
+        axes.plot([middle_s], [max(slowest.max_ms, _MIN_MS)], "o", color=TEXT, markersize=5, label=label, clip_on=False)
 
 
 def _draw_errors(axes: Axes, buckets: Sequence[Requests]) -> None:

@@ -26,11 +26,12 @@ from pytest_kcontroller.utils.text import printable
 
 logging.getLogger("matplotlib").setLevel(logging.ERROR)  # keep its warnings out of the terminal
 
-_NAMES: Final = ("text", "soft", "line", "page", "violated", "zombie")
+_NAMES: Final = ("text", "soft", "line", "page", "violated", "zombie", "application")
 KIND_COLOURS: Final = 8  # the size of the colour-blind safe Okabe-Ito palette
 NODE_COLOURS: Final = 12  # in style.css
 #: Lines only: dots and circles would add hundreds of curves to each plot.
 _HATCHES: Final = ("////", "\\\\\\\\", "----", "xxxx", "||||", "++++", "//", "xx", "")
+_ANGLES: Final = {"/": (135,), "\\": (45,), "-": (0,), "x": (45, 135), "|": (90,), "+": (0, 90), "": ()}
 
 _PLACEHOLDERS: Final = {
     **{name: f"#0a00{number:02x}" for number, name in enumerate(_NAMES)},
@@ -38,7 +39,7 @@ _PLACEHOLDERS: Final = {
     **{f"node-{number}": f"#0c00{number:02x}" for number in range(NODE_COLOURS)},
 }
 _VARIABLES: Final = {colour: f"var(--{name})" for name, colour in _PLACEHOLDERS.items()}
-TEXT, SOFT, LINE, PAGE, VIOLATED, ZOMBIE = (_PLACEHOLDERS[name] for name in _NAMES)
+TEXT, SOFT, LINE, PAGE, VIOLATED, ZOMBIE, APPLICATION = (_PLACEHOLDERS[name] for name in _NAMES)
 
 _RC: Final[dict[Any, Any]] = {
     "svg.fonttype": "none",
@@ -75,6 +76,13 @@ class FaultStyles:
 
     def hatch(self, kind: str) -> str:
         return _HATCHES[self._number.get(kind, 0) % len(_HATCHES)]
+
+    def background(self, kind: str) -> str:
+        """Returns the same colour and hatch in CSS, for a legend."""
+        hatch = self.hatch(kind)
+        lines = f"var(--text) 0 1px, transparent 1px {16 // max(1, len(hatch))}px"
+        layers = [f"repeating-linear-gradient({angle}deg, {lines})" for angle in _ANGLES[hatch[:1]]]
+        return ", ".join([*layers, f"var(--{self.name(kind)})"])
 
 
 def kind_colour(number: int) -> str:

@@ -6,10 +6,10 @@ from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage
 from kcontroller_reports.formatting import milliseconds, shorten
 from kcontroller_reports.output.table import Cell
-from pytest_kcontroller.utils.wording import abridge
+from pytest_kcontroller.utils.wording import abridge, pluralize
 
 DEFINITION = (
-    "Errors are the failed writes that clients reported, and the requests that a fault rejected or left unanswered. "
+    "Errors are the failed writes that clients reported, and the requests that a fault hit. "
     "The slowest write stands beside the median before that fault."
 )
 _SHOWN_VALUES = 2
@@ -25,7 +25,7 @@ def parameters_text(row: FaultOutage) -> str:
 
 
 def errors_cell(row: FaultOutage) -> Cell:
-    """Returns `3 rejected (NOT_ENOUGH_REPLICAS)`."""
+    """Returns `3 OffsetCommit requests rejected (REBALANCE_IN_PROGRESS)`."""
     if row.fault is None:
         return Cell("")
     if not row.recorded:
@@ -33,9 +33,11 @@ def errors_cell(row: FaultOutage) -> Cell:
     if not row.with_writes:
         return _NOT_MEASURED
     texts = []
-    for kind, errors in grouped(row.errors, lambda entry: entry.kind).items():
+    for (kind, request), errors in grouped(row.errors, lambda entry: (entry.kind, entry.request)).items():
         names = abridge([shorten(entry.error, 60) for entry in errors if entry.error], limit=_SHOWN_VALUES)
-        texts.append(f"{sum(entry.count for entry in errors):,} {kind}" + (f" ({names})" if names else ""))
+        total = sum(entry.count for entry in errors)
+        what = pluralize(total, f"{shorten(request, 40)} request") if request else f"{total:,}"
+        texts.append(f"{what} {kind}" + (f" ({names})" if names else ""))
     return Cell((", ".join(texts) or "none") + _share(row), "outage" if texts else "")
 
 
@@ -49,6 +51,13 @@ def latency_cell(row: FaultOutage) -> Cell:
         return _NOT_MEASURED
     before = "" if row.before_us is None else f" ({milliseconds(row.before_us)} before)"
     return Cell(milliseconds(row.slowest_us) + before)
+
+
+def recovery_cell(recovery_s: float | None, unrecovered: int) -> Cell:
+    """The run sees a consumer's progress too rarely for hundredths to mean anything."""
+    if unrecovered:
+        return Cell("did not recover", "unknown")
+    return Cell("" if recovery_s is None else f"{recovery_s:.1f} s")
 
 
 def _share(row: FaultOutage) -> str:

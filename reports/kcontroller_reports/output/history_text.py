@@ -7,6 +7,7 @@ from dataclasses import replace
 from itertools import repeat
 from typing import Final
 
+from kcontroller_chaos.evaluation import figures
 from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.trends import ALPHA, BASELINE, FACTOR, FIGURES, MIN_SEEDS, Level, Trend
 from kcontroller_reports.aggregates.history.values import (
@@ -21,7 +22,7 @@ from kcontroller_reports.aggregates.history.values import (
 from kcontroller_reports.formatting import milliseconds, shorten, with_plain_options
 from pytest_kcontroller.utils.wording import abridge, inflect, pluralize
 
-TITLES: Final = {"recovery_s": "longest election", "leaderless_partition_s": "time without a leader"}
+TITLES: Final = {"recovery_s": "longest election"} | {figure.name: figure.label for figure in figures.FIGURES}
 RULE: Final = (
     f"A commit is flagged if its median differs by a factor of more than {FACTOR} from each of the last {BASELINE}"
     f" medians since the previous flag, and its seeds differ from the previous commit's with p < {ALPHA} (sign test for"
@@ -181,6 +182,8 @@ def figure_text(figure: str, value: float) -> str:
     """Formats a value of a trend. The time without a leader is summed over partitions, so it stays in seconds."""
     if figure == "recovery_s":
         return milliseconds(value * 1e6)
+    if not figure.endswith("_s"):
+        return f"{value:,.1f}".removesuffix(".0")
     return f"{value:,.2f} s" if value < 100 else f"{value:,.0f} s"
 
 

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from kcontroller_chaos.analysis.clients.records.outages import outage_text
 from kcontroller_chaos.analysis.tolerances import SLOW_ACK_US
 from kcontroller_reports.aggregates.current import current_setups
 from kcontroller_reports.aggregates.grouping import grouped
@@ -27,6 +28,7 @@ _SHOWN_TOPICS = 5
 _SHOWN_CAMPAIGNS = 3
 _OUTSIDE = "outside all faults"
 _ELECTION = "An election is timed from when the cluster notices the fault, so it excludes the session timeout."
+_RECOVERY = "The time to recover lasts from a healing until the consumers have worked again in every partition."
 _FAILOVER = "A failover is timed from the fault on a leader until the next leader, so it includes the session timeout."
 
 
@@ -126,6 +128,7 @@ def _table(rows: Sequence[_Row], labels: Mapping[str, str], coverage: Sequence[O
         columns.append(shown("errors", lambda row: fault_cells.errors_cell(row.outage), "labelled"))
         columns.append(shown("slowest write", lambda row: fault_cells.latency_cell(row.outage), "number"))
     columns += [
+        shown("time to recover", lambda row: _recovery_cell(row.outage), "number"),
         shown("longest election", lambda row: row.election, "number"),
         shown("longest failover", lambda row: row.failover, "number"),
         shown("setup", lambda row: labels[row.outage.setup], "soft wide"),
@@ -135,6 +138,10 @@ def _table(rows: Sequence[_Row], labels: Mapping[str, str], coverage: Sequence[O
 
 def _fault_cell(fault: str | None) -> Cell:
     return Cell(_OUTSIDE) if fault is None else Cell(fault_name(fault), subject=("fault", fault))
+
+
+def _recovery_cell(outage: FaultOutage) -> Cell:
+    return fault_cells.recovery_cell(outage.consumer_recovery_s, outage.unrecovered)
 
 
 def _outage_cell(outage: FaultOutage) -> Cell:
@@ -148,15 +155,10 @@ def _outage_cell(outage: FaultOutage) -> Cell:
 
 def outage_length(outage: FaultOutage, exact: str = "") -> str:
     """Returns `7.9 s` or `at least 7.9 s`. `exact` replaces the rounded time."""
-    time = exact or _rounded(outage.longest_us or 0)
+    time = exact or outage_text(outage.longest_us or 0)
     if outage.unfinished:
         return f"at least {time}"
     return time + (UNTIL_HEALED if outage.until_healed else "")
-
-
-def _rounded(us: int) -> str:
-    """A producer samples too rarely for hundredths of a long outage to mean anything."""
-    return f"{us / 1e6:,.1f} s" if us >= 1e6 else seconds(us)
 
 
 def _longest(rows: Sequence[_Row], labels: Mapping[str, str]) -> Iterator[str]:
@@ -180,7 +182,7 @@ def _totals(coverage: Sequence[OutageCoverage], labels: Mapping[str, str]) -> It
     entries = sorted((entry for entry in coverage if entry.only_total), key=lambda entry: -(entry.total_max_us or 0))
     for entry in entries[:_SHOWN_LINES]:
         title = with_setup("Total of a run's outages", labels[entry.setup])
-        total = f"{_rounded(entry.total_max_us)} in the worst run" if entry.total_max_us else "no outage"
+        total = f"{outage_text(entry.total_max_us)} in the worst run" if entry.total_max_us else "no outage"
         yield f"{title}: {total}. {entry.only_total:,} of {pluralize(entry.runs, 'run')} recorded only a total."
 
 
@@ -212,11 +214,13 @@ def _gaps(coverage: Sequence[OutageCoverage], campaigns: Mapping[str, str]) -> I
 def _definitions(rows: Sequence[_Row], coverage: Sequence[OutageCoverage]) -> Iterator[str]:
     if rows and any(entry.measured for entry in coverage):
         resolution_us = max(entry.resolution_us or 0 for entry in coverage)
-        accuracy = f", to within {_rounded(resolution_us)}" if resolution_us else ""
+        accuracy = f", to within {outage_text(resolution_us)}" if resolution_us else ""
         threshold = f"A wait of up to {SLOW_ACK_US / 1e6:g} s without a failure is none."
         yield f"An outage is a producer's wait for an acknowledgement{accuracy}. {threshold}"
     if any(row.outage.with_writes for row in rows):
         yield fault_cells.DEFINITION
+    if any(row.outage.consumer_recovery_s is not None for row in rows):
+        yield _RECOVERY
     if any(row.election for row in rows):
         yield _ELECTION
     if any(row.election and math.isinf(row.leader_change_us) for row in rows):

@@ -125,7 +125,7 @@ def _attributes(name: str, totals: Counter[str]) -> dict[str, str]:
 
 
 def _element(run: Run) -> str | None:
-    return "skipped" if run.known else _ELEMENTS.get(run.verdict)
+    return "skipped" if run.known or run.not_applicable else _ELEMENTS.get(run.verdict)
 
 
 def _seconds(us: int) -> str:
@@ -137,7 +137,8 @@ def _case(run: Run, name: str) -> bytes:
     duration = _seconds(run.duration_us or 0)
     case = ElementTree.Element("testcase", classname=campaign, name=printable(name), time=duration)
     if (element := _element(run)) is not None:
-        reason = printable(f"known: {run.known}" if run.known else run.reason or "no reason was recorded")
+        reason = run.not_applicable or run.reason or "no reason was recorded"
+        reason = printable(f"known: {run.known}" if run.known else reason)
         outcome = ElementTree.SubElement(case, element, message=reason)
         if element != "skipped":
             outcome.set("type", run.verdict)

@@ -9,7 +9,7 @@ from kcontroller_chaos.analysis.clients.records.terms import UNEXPLAINED
 from kcontroller_chaos.evaluation.figures import ANOMALY_WORDS
 from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.programs import Writes
-from kcontroller_reports.aggregates.records import Records
+from kcontroller_reports.aggregates.records import SKIPPED, Records
 from kcontroller_reports.aggregates.summary import Summary
 from kcontroller_reports.formatting import with_setup
 from kcontroller_reports.output.table import Cell
@@ -49,6 +49,8 @@ def _records_line(records: Records, label: str, *, over_limit: bool) -> Cell:
     if records.expected:
         loss = "losses unknown" if records.expected_lost is None else f"{records.expected_lost:,} lost"
         text += f" Messages: {records.expected:,} expected, {loss}."
+    if not lost and (SKIPPED in records.anomalies or records.expected_lost):
+        return Cell(text, "violated")
     if not lost:
         lacks_messages = records.expected and records.expected_lost != 0
         return Cell(text, "unknown" if lacks_messages else "remark" if others else "")

@@ -44,7 +44,7 @@ def report_md(
     more = overview.failure_count - len(overview.failures)
     parts = {
         "headings": [_head(overview)],
-        "campaign tables": [table_md(overview.campaigns.table)] if overview.campaigns else [],
+        "campaign tables": [*map(table_md, overview.campaigns.tables)] if overview.campaigns else [],
         "failures": [("## Open failures\n\n" if number == 0 else "") + text for number, text in enumerate(current)],
         "notes": [f"{more} more failures are in summary.json.\n\n"] if more else [],
         "overviews": [("## Runs\n\n" if current else "") + _runs(summary, overview)],

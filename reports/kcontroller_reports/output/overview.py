@@ -10,13 +10,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from kcontroller_reports.aggregates.current import current_campaigns, current_setups, has_several_campaigns
+from kcontroller_reports.aggregates.current import current_campaigns, current_setups, needs_campaign_rows
 from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.history.shortfalls import Shortfall
 from kcontroller_reports.aggregates.plugin_calls import added_calls
 from kcontroller_reports.aggregates.summary import OUTCOMES, Seeds, Summary
 from kcontroller_reports.formatting import seconds, shorten, with_plain_options
-from kcontroller_reports.output.campaign_table import OTHER_LIMITS, Campaigns, build_campaigns
+from kcontroller_reports.output.campaign_table import OTHER_LIMITS, CampaignLine, Campaigns, build_campaigns
 from kcontroller_reports.output.campaign_views import view_of
 from kcontroller_reports.output.causes import by_cause
 from kcontroller_reports.output.failure_entries import FailureLines, failure_lines, only_waits
@@ -85,10 +85,10 @@ def build_overview(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> Ov
     plugins = Tables(merged)
     recovery = tables.recovery()
     by_setup = {setup.label: [row for row in recovery.rows if row.setup == setup.name] for setup in current}
-    campaigns = build_campaigns(summary, shortfalls) if has_several_campaigns(summary) else None
+    campaigns = build_campaigns(summary, shortfalls) if needs_campaign_rows(summary) else None
     single = view_of(summary, []) if campaigns else _single_campaign(summary)
     return Overview(
-        title=_named("campaign", summary.facts["campaign"]),
+        title=_named("drill" if all(row.drill for row in summary.campaigns) else "campaign", summary.facts["campaign"]),
         header=_header(summary),
         verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
         status=build_status(summary, found, shortfalls),
@@ -147,7 +147,7 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
     totals = {FAILURES: overview.open_count, _PAST: overview.failure_count - overview.open_count}
     if overview.campaigns:
         omitted.append("figures by campaign")
-        lines = overview.campaigns.table.rows
+        lines = overview.campaigns.lines
         totals[_WARNINGS["campaigns"]] = sum(line.warns for line in lines)
         totals[_OTHER_CAMPAIGNS] = sum(not line.warns for line in lines)
     for topic, content in (("met limits", overview.limits), ("plugin calls", overview.plugin_lines)):
@@ -177,7 +177,8 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
     for line in status.gaps:
         yield Block(1, "missing runs", wrap(line, width))
     if overview.campaigns:
-        yield from _campaign_blocks(overview.campaigns, width)
+        for content in overview.campaigns.tables:
+            yield from _campaign_blocks(content, width)
     for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
         yield from _failure_blocks(failure, width)
     for news in status.news:
@@ -201,11 +202,12 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(9 if number else 7, "coverage", wrap(text, width))
 
 
-def _campaign_blocks(campaigns: Campaigns, width: int) -> Iterator[Block]:
+def _campaign_blocks(content: Table, width: int) -> Iterator[Block]:
     """Yields a block for each row, the first with the titles. A passing row needs the row above it."""
-    titles, *texts = table(campaigns.table, width, without=OTHER_LIMITS)
-    for number, (line, text) in enumerate(zip(campaigns.table.rows, texts, strict=True)):
-        others = (limit.text for limit in line.other_limits if not line.warns or limit.style != "held")
+    titles, *texts = table(content, width, without=OTHER_LIMITS)
+    for number, (line, text) in enumerate(zip(content.rows, texts, strict=True)):
+        limits = line.other_limits if isinstance(line, CampaignLine) else ()
+        others = (limit.text for limit in limits if not line.warns or limit.style != "held")
         lines = [*text, *_indented(others, width, most=1)]  # they would not fit beside the row
         rank, topic = (2, _WARNINGS["campaigns"]) if line.warns else (3, _OTHER_CAMPAIGNS)
         yield Block(rank, topic, lines, continues=not line.warns) if number else Block(0, topic, [*titles, *lines])

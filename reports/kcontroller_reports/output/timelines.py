@@ -16,6 +16,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
+from kcontroller_chaos.invariants.expected_messages_arrive import ExpectedMessagesArrive
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
 
@@ -25,11 +26,11 @@ MAX_SPANS = 2_000
 _MAX_INTERVALS = 200
 _MAX_BYTES = 32 * 1024 * 1024
 _STATE_PATH = re.compile(r"/brokers/topics/([^/]+)/partitions/(\d+)/state")
-_LIMITS_ON_TOTALS = {limit.name for limit in LIMITS} - {
-    "max_recovery_ms",
-    "max_failover_ms",
-    "max_leaderless_partition_s",
-}
+_MAX_APPLICATIONS = 4
+_MAX_LINES = 50
+#: A violation of one of these has no time, unless its witness gives one.
+TOTALS = {ExpectedMessagesArrive.name, *(limit.name for limit in LIMITS)}
+_TIMED_LIMITS = {"max_recovery_ms", "max_failover_ms", "max_leaderless_partition_s"}
 _NO_FILE = "there is no timeline.json: the run was killed before it was evaluated, or predates timelines"
 
 
@@ -100,6 +101,48 @@ class Requests(Span):
 
 
 @dataclass(frozen=True, slots=True)
+class Process(Span):
+    copy: int
+    status: int | None
+    logs: tuple[tuple[str, tuple[str, ...]], ...]  # each file with its last lines
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment(Span):
+    copy: int | None
+    partitions: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    state: str
+    value: str
+    partition: str
+    offset: int | None
+    when: str
+
+
+@dataclass(frozen=True, slots=True)
+class Application:
+    workload: str
+    command: str
+    processes: tuple[Process, ...]
+    assignments: tuple[Assignment, ...]
+    lags: tuple[tuple[int, int], ...]  # the time and the new value of each change
+    progress_us: int | None
+    messages: tuple[Message, ...]
+    counts: Mapping[str, int]  # of the messages in each state
+
+
+@dataclass(frozen=True, slots=True)
+class Cause:
+    """What preceded the failure of an application."""
+
+    progress_us: int | None
+    faults: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class WindowEvent:
     t_us: int
     writer: str
@@ -116,6 +159,7 @@ class Window(Span):
     events: tuple[WindowEvent, ...]
     partition: str  # the witness's partition, or empty
     nodes: tuple[int, ...]
+    cause: Cause | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +176,7 @@ class Timeline:
     cut: Mapping[str, int]  # for each kind, the number of spans beyond MAX_SPANS
     partitions: int
     clients: tuple[Requests, ...] = ()
+    applications: tuple[Application, ...] = ()
 
     @property
     def nodes(self) -> list[int]:
@@ -148,7 +193,7 @@ class Timeline:
     def marks_us(self) -> list[int]:
         """When each violation began. A limit on a total has no such time."""
         violations = [window for window in self.windows if window.about == "invariant"]
-        return [window.at_us for window in violations if window.partition or window.name not in _LIMITS_ON_TOTALS]
+        return [window.at_us for window in violations if window.partition or window.name not in TOTALS - _TIMED_LIMITS]
 
     def window(self, about: str, name: str) -> Window | None:
         return next((window for window in self.windows if (window.about, window.name) == (about, name)), None)
@@ -205,6 +250,7 @@ def _timeline(value: Mapping[str, Any]) -> Timeline:
         cut=cut,
         partitions=len(partitions),
         clients=tuple(_requests(row, last) for row in value.get("clients", ())[:_MAX_INTERVALS]),
+        applications=tuple(_application(row, last) for row in value.get("applications", ())[:_MAX_APPLICATIONS]),
     )
 
 
@@ -280,6 +326,37 @@ def _requests(row: Mapping[str, Any], last: int) -> Requests:
     )
 
 
+def _application(row: Mapping[str, Any], last: int) -> Application:
+    return Application(
+        workload=_text(row["workload"]),
+        command=_text(row["command"]),
+        processes=tuple(_process(span, last) for span in row["processes"][:MAX_SPANS]),
+        assignments=tuple(_assignment(span, last) for span in row["assignments"][:MAX_SPANS]),
+        lags=tuple((_int(t_us), _int(lag)) for t_us, lag in row["lags"][:MAX_SPANS]),
+        progress_us=_optional_int(row["progress_us"]),
+        messages=tuple(_message(entry) for entry in row["messages"][:_MAX_LINES]),
+        counts={_text(state): _int(count) for state, count in row["counts"].items()},
+    )
+
+
+def _process(row: Mapping[str, Any], last: int) -> Process:
+    logs = tuple((_text(path), tuple(map(_text, lines[-_MAX_LINES:]))) for path, lines in row["logs"].items())
+    return Process(*_span(row, last), _int(row["copy"]), _optional_int(row["status"]), logs[:2])
+
+
+def _assignment(row: Mapping[str, Any], last: int) -> Assignment:
+    return Assignment(*_span(row, last), _optional_int(row["copy"]), tuple(map(_text, row["partitions"])))
+
+
+def _message(row: Mapping[str, Any]) -> Message:
+    texts = _text(row["state"]), _text(row["value"]), _text(row["partition"])
+    return Message(*texts, _optional_int(row["offset"]), _text(row["when"]))
+
+
+def _cause(row: Mapping[str, Any]) -> Cause:
+    return Cause(_optional_int(row["progress_us"]), tuple(map(_text, row["faults"])))
+
+
 def _window(row: Mapping[str, Any]) -> Window:
     events = tuple(
         WindowEvent(_int(event["t_us"]), _text(event["writer"]), _text(event["text"]), _is_witness(event, row))
@@ -295,6 +372,7 @@ def _window(row: Mapping[str, Any]) -> Window:
         events=events,
         partition=_text(row["partition"]),
         nodes=tuple(_int(node) for node in row["nodes"]),
+        cause=_cause(row["application"]) if "application" in row else None,
     )
 
 

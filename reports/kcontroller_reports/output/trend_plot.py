@@ -19,7 +19,7 @@ def trend_plot(trend: Trend, name: str) -> str:
     """Returns an SVG of the medians and quartiles of the figure `name`, which at least one point must have."""
     levels = {x: level for x, point in enumerate(trend.points) if (level := point.level(name))}
     top = max(level.p75 for level in levels.values())
-    scale, unit = (1000, "ms") if name == "recovery_s" and top < 1 else (1, "s")
+    scale, unit = (1000, "ms") if name == "recovery_s" and top < 1 else (1, "s" if name.endswith("_s") else "")
     xs = list(levels)
     medians = [level.median * scale for level in levels.values()]
     lows, highs = ([getattr(level, end) * scale for level in levels.values()] for end in ("p25", "p75"))
@@ -50,7 +50,7 @@ def trend_plot(trend: Trend, name: str) -> str:
         axes.set_xticks(ticks, [f"{point.day[5:]}\n{shorten((point.commit or '')[:7], 7)}".strip() for point in points])
         axes.set_xlim(-0.04 * last, 1.06 * last)
         axes.set_ylim(0, top * scale * 1.12 or 1)
-        axes.yaxis.set_major_locator(MaxNLocator(4))
+        axes.yaxis.set_major_locator(MaxNLocator(4, integer=not unit))
         axes.set_ylabel(unit)
         axes.grid(axis="y", color=LINE, linewidth=0.5)
         axes.set_axisbelow(True)

@@ -14,7 +14,7 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller, run_pytest
 from tests.tools.waiting import wait_until
 
-pytestmark = pytest.mark.jvm
+pytestmark = [pytest.mark.jvm, pytest.mark.fixed_times("a drill begins once the service has made progress")]
 
 SERVICE = Path(__file__).parents[3] / "docs" / "examples" / "drills" / "billing.py"
 OPTIONS = ("--input", "orders", "--output", "invoices", "--env", "KAFKA={bootstrap}")

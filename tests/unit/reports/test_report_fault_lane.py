@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_reports.output.drawing import FaultStyles, figure, svg
-from kcontroller_reports.output.plots import FaultLayout
+from kcontroller_reports.output.gantt import FaultLayout
 from kcontroller_reports.output.timelines import Fault
 
 LETTER_IN = 0.068

@@ -16,10 +16,11 @@ from kcontroller_reports.aggregates.history.values import History, Night
 from kcontroller_reports.aggregates.plugin_calls import PluginCalls
 from kcontroller_reports.output.comparisons import pairs_svg
 from kcontroller_reports.output.drawing import NODE_COLOURS, FaultStyles, NodeColours, with_unique_ids
+from kcontroller_reports.output.gantt import NARROW, WIDE, FaultLayout
 from kcontroller_reports.output.lane_labels import distinct_labels
 from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html
-from kcontroller_reports.output.plots import NARROW, WIDE, FaultLayout, View, timeline_plot
+from kcontroller_reports.output.plots import View, timeline_plot
 from kcontroller_reports.output.plugin_lines import plugin_lines
 from kcontroller_reports.output.run_tables import span_tables
 from kcontroller_reports.output.timelines import Fault, Leader, Session, Timeline, Window

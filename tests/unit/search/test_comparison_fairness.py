@@ -183,3 +183,13 @@ def test_a_stored_comparison_keeps_its_shortfalls_and_an_older_one_opens(tmp_pat
     del older["shortfalls"], older["unused"], older["figures"][0]["withheld"], older["figures"][0]["exception_rate"]
     file.write_text(json.dumps(older))
     assert storage.read_comparison(file) == compared({"leader_moves": (7, 1)})
+
+
+def test_numbers_that_differ_by_seed_are_those_of_a_named_seed():
+    def line(*counts):
+        causes = (f"produce succeeded {count} times instead of 271" for count in counts)
+        less = [Shortfall(seed=seed, variant="B", kind="clients", cause=cause) for seed, cause in enumerate(causes, 1)]
+        return wording.shortfalls(compared({}, less))
+
+    assert line(152, 90) == ["B, seeds 1, 2: in seed 1, produce succeeded 152 times instead of 271"]
+    assert line(152, 152) == ["B, seeds 1, 2: produce succeeded 152 times instead of 271"]

@@ -34,7 +34,7 @@ from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import FaultSkipped, HealthChecked, NodeStatus, ProduceDisturbed
+from pytest_kcontroller.model.history import FaultSkipped, HealthChecked, NodeStatus, ProduceDisturbed, RequestDisturbed
 from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.utils.wording import abridge, pluralize
 
@@ -137,7 +137,8 @@ class Analysis:
 
         self.clients = ledger.availability.spans(history)
         results = ledger.availability.results
-        self.client_effects = client_effects(history, results) if results or history.of(ProduceDisturbed) else None
+        has_effects = results or history.of(ProduceDisturbed, RequestDisturbed)
+        self.client_effects = client_effects(history, results) if has_effects else None
         self._unobserved = [
             str(period.fault)
             for period in applied_faults(history)

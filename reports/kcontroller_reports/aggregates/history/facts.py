@@ -10,6 +10,7 @@ from kcontroller_chaos.catalogue.limits import LOSS_LIMIT, WRITE_LOSS_LIMIT
 from kcontroller_chaos.evaluation.fallback import EXCUSED
 from kcontroller_reports.aggregates.failures import CAUSE_KEY, LIMIT_NAMES_SQL
 from kcontroller_reports.aggregates.flags import INVOCATION
+from kcontroller_reports.aggregates.history.trends import FIGURES
 from kcontroller_reports.aggregates.sites import message_sql, own_line_sql, site_sql, trace_sql
 from kcontroller_reports.columns import LINEAGE, PLATFORM, SETTINGS, SETUP_KEY, UNFINISHED, VERDICT
 from kcontroller_reports.schemas import PARTS
@@ -19,7 +20,7 @@ _STARTED_US, _ENDED_US, _PLANNED_US = (
 )
 # A job that crosses midnight is one night.
 _NIGHT_US = f"if({_STARTED_US} - {_PLANNED_US} BETWEEN 0 AND 43200e6, {_PLANNED_US}, {_STARTED_US})"
-_LEADERLESS = "result.figures['leaderless_partition_s']"
+_FIGURES = {name: f"result.figures['{name}']" for name in FIGURES if name != "recovery_s"}
 _FAULTS_WORKED = " AND ".join(
     f"coalesce(result.parts.{part}.verdict, 'held') = 'held'" for part in PARTS if part != "invariants"
 )
@@ -150,5 +151,6 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         "info.schedule.sha256 AS schedule_sha256",
         "array_max(result.recovery.recovery_us) / 1e6 AS recovery_s",
         "array_contains(result.recovery.recovered, 'no') AS not_ended",
-        f"if(abs({_LEADERLESS}) < 1e300, {_LEADERLESS}, NULL) AS leaderless_partition_s",  # JSON has no NaN or infinity
+        # JSON has no NaN or infinity.
+        *(f"if(abs({value}) < 1e300, {value}, NULL) AS {name}" for name, value in _FIGURES.items()),
     )

@@ -1,4 +1,4 @@
-"""Trends of elections and leaderless time by revision, and the rule that flags a change (docs/4-internals/trends.md)."""
+"""Trends of figures by revision, and the rule that flags a change (docs/4-internals/trends.md)."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ BASELINE = 5
 FACTOR = 1.25
 ALPHA = 0.002
 #: The figures of a run that have a trend. Each is a column of the run facts and a field of `Point`.
-FIGURES: Final = ("recovery_s", "leaderless_partition_s")
+FIGURES: Final = (
+    "longest_outage_s", "consumer_recovery_s", "consumer_lag", "records_duplicated", "records_reprocessed", "rebalances",
+    "commits_rewound", "aborted_inputs_handled", "recovery_s", "leaderless_partition_s",
+)  # fmt: skip
 
 Change = Literal["higher", "lower", "none", "not compared"]
 Sample = Mapping[int, float]
@@ -56,6 +59,14 @@ class Point:
     campaign_changed: bool  # the campaign file differs from that of the previous point
     recovery_s: Level | None  # each run's longest recovery that ended
     leaderless_partition_s: Level | None
+    longest_outage_s: Level | None = None
+    consumer_recovery_s: Level | None = None
+    consumer_lag: Level | None = None
+    records_duplicated: Level | None = None
+    records_reprocessed: Level | None = None
+    rebalances: Level | None = None
+    commits_rewound: Level | None = None
+    aborted_inputs_handled: Level | None = None
 
     def level(self, figure: str) -> Level | None:
         level: Level | None = getattr(self, figure)

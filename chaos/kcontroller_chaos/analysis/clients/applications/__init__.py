@@ -12,6 +12,7 @@ The progress of a campaign's consumers. The run waits by the same rules that giv
     channels           which of its input records have been handled
     consumer_verdicts  lost, stalled or still working, and the words for that
     consumer_figures   the time to recover, the lag and the rebalances
+    mishandled         the single messages, for a report
     older_runs         the same facts for the runs of earlier releases
     unchecked          the runs in which too little of the applications was checked
 """

@@ -84,6 +84,8 @@ class Arrivals:
         self.unchecked: list[str] = []
         self.first_violation: Verdict | None = None
         """That of the first consumer which lost a message or stalled."""
+        self.absent = defaultdict[str, list[Hashable]](list)
+        """The declared messages that each topic lacks."""
         self._lost = 0
         self.expected = 0
         self.checks = 0
@@ -206,7 +208,9 @@ class Arrivals:
         """Returns the findings on declared messages that did not arrive."""
         if absent and (why := self._why_still_working(entry)):
             return [_doubt(NOTHING_LOST, f"{absent[0].text}; {why}")]
-        self._lost += sum(not finding.is_doubt for finding in absent)
+        lost = [finding.absent for finding in absent if not finding.is_doubt]
+        self.absent[entry.topic] += lost
+        self._lost += len(lost)
         return absent
 
     def _judge_progress(self, progress: Judgement, absent: Sequence[Finding]) -> Iterator[Finding]:

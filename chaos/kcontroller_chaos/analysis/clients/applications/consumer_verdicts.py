@@ -57,9 +57,14 @@ def combine(verdicts: Sequence[Verdict], idle: str) -> Verdict:
     unchecked = [note for verdict in verdicts for note in verdict.unchecked]
     for outcome in (Outcome.VIOLATED, Outcome.UNKNOWN):
         if found := [verdict for verdict in verdicts if verdict.verdict == outcome]:
-            more = f" (and {len(found) - 1} more)" if len(found) > 1 else ""
+            more = further_findings(len(found) - 1)
             return replace(found[0], checks=checks, seen=found[0].seen + more).except_for(unchecked)
     return Verdict.of(checks, idle).except_for(unchecked)
+
+
+def further_findings(count: int) -> str:
+    """Returns what follows the first finding. That often ends in a list of faults, which a bare number would continue."""
+    return f" ({pluralize(count, 'further finding')})" if count else ""
 
 
 class ConsumerVerdicts:
@@ -215,7 +220,8 @@ class _Judge:
             if has_exited and self._missing[lane] and self._channel.entry is not None:
                 seen = f"{self._who} exited, and {self._lack(lane, self._missing[lane])}"
                 last_us = self._consumer.last_us
-                return self._violated(checks, f"{seen}; {self._story(last_us)}", lane, self._missing[lane][0], last_us)
+                seen += f"; {self._story(last_us)}"
+                return self._violated(checks, seen, lane, self._missing[lane][0], last_us, last_us)
         return None
 
     def _was_flushed(self, lane: Lane, stall: Stall) -> bool:
@@ -242,7 +248,9 @@ class _Judge:
         seen = f"{self._who} lost {pluralize(count, 'message')}: {self._lack(lane, [first])}; {how}"
         if self._channel.entry is None and self._consumer.restarts:
             seen += f"; {_BUFFER_HINT}"
-        return self._violated(checks, seen, lane, first, first.written_us if skip is None else skip.to_us)
+        if skip is None:
+            return self._violated(checks, seen, lane, first, first.written_us, None)
+        return self._violated(checks, seen, lane, first, skip.to_us, skip.from_us or None)
 
     def _stalled(self, lane: Lane, stall: Stall, checks: int) -> Verdict:
         what = f"{self._who} stalled: at {seconds(stall.t_us)}, {self._lack(lane, [stall.waiting])}"
@@ -254,9 +262,12 @@ class _Judge:
         respawns = [event for event in self._history.of(WorkloadRespawned) if event["workload"] == self._consumer.name]
         if exits := [event for event in respawns if (stall.progress_us or 0) <= event["t_us"] <= stall.t_us]:
             hint = f"meanwhile it exited {pluralize(len(exits), 'time')}, and {exits[-1]['log']} may say why"
-        return self._violated(checks, f"{what}; {patience}; {story}; {hint}", lane, stall.waiting, stall.t_us)
+        seen = f"{what}; {patience}; {story}; {hint}"
+        return self._violated(checks, seen, lane, stall.waiting, stall.t_us, stall.progress_us)
 
-    def _violated(self, checks: int, seen: str, lane: Lane, first: Input, t_us: int) -> Verdict:
+    def _violated(
+        self, checks: int, seen: str, lane: Lane, first: Input, t_us: int, progress_us: int | None
+    ) -> Verdict:
         tp = lane.partition
         witness = {
             "consumer": self._consumer.name,
@@ -266,6 +277,7 @@ class _Judge:
             "value": as_text(first.identity),
             "count": len(_identities(self._missing.values())),
             "t_us": t_us,
+            "progress_us": progress_us,
         }
         return Verdict.violated(checks, seen=seen, where=f"{tp}, offset {first.offset}", witness=with_base64(witness))
 

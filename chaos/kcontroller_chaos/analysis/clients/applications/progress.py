@@ -59,7 +59,8 @@ class Progress:
         self._is_rejoining = False
         self._rested_us = 0
         """The last time at which its clock rested."""
-        self.greatest_lag = 0
+        self.lags: list[tuple[int, int]] = []
+        """The time and the new value of each change of its lag."""
         self.rewound_commits = 0
         self.recoveries_us: dict[str, int] = {}
         """The time from each fault's healing until it had worked again in every partition."""
@@ -98,7 +99,7 @@ class Progress:
         lane.visit(t_us, message.offset)
         if identity not in channel.since_healing:
             channel.since_healing.add(identity)
-            self._add_progress(t_us, lane.position, message.written_us)
+            self._add_progress(t_us, lane.position, message.written_us, channel.handled[identity][-1])
 
     def add_commit(self, t_us: int, partition: str, offset: int) -> None:
         """A client may commit where it starts, and Spring does so before its first fetch. That is no progress."""
@@ -110,13 +111,15 @@ class Progress:
         is_beyond_start = position.starts and offset not in position.starts
         if position.committed or is_beyond_start:
             lanes = [lane for _, lane in self.lanes() if lane.position is position]
-            self._add_progress(t_us, position, min((lane.written_us(offset - 1, t_us) for lane in lanes), default=t_us))
+            written_us = min((lane.written_us(offset - 1, t_us) for lane in lanes), default=t_us)
+            self._add_progress(t_us, position, written_us, t_us)
         position.committed = offset
 
-    def _add_progress(self, t_us: int, position: Position, written_us: int) -> None:
+    def _add_progress(self, t_us: int, position: Position, written_us: int, handled_us: int) -> None:
+        """`handled_us` is before `t_us` if the run could not read the input at first."""
         if self.first_us is None:
             self.first_us = self._rested_us = t_us
-        position.progress_us = t_us
+        position.progress_us = max(handled_us, position.progress_us or 0)
         self._restarts_at_progress = self.restarts
         if t_us - written_us > self._startup_us + AFTER_HEALING_US:  # a backlog, for which other partitions may wait
             self.rest(t_us)
@@ -150,7 +153,9 @@ class Progress:
         """Notes the stalls, the recoveries and the lag at this time."""
         if self.first_us is None or now_us > self.stopped_us:
             return
-        self.greatest_lag = max(self.greatest_lag, *map(self._lag, self._checked_channels()))
+        lag = max(map(self._lag, self._checked_channels()))
+        if not self.lags or self.lags[-1][1] != lag:
+            self.lags.append((now_us, lag))
         for fault, healed_us in list(self.unrecovered.items()):
             awaits_input = self.last_us < healed_us and now_us < self.stopped_us
             if not awaits_input and self.has_worked_since(healed_us, now_us):
@@ -194,6 +199,10 @@ class Progress:
     def last_us(self) -> int:
         """The time of its last progress in any partition, or 0."""
         return max((position.progress_us or 0 for position in self.positions.values()), default=0)
+
+    @property
+    def greatest_lag(self) -> int:
+        return max((lag for _, lag in self.lags), default=0)
 
     @property
     def has_start(self) -> bool:

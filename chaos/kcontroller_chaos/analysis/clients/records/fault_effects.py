@@ -7,9 +7,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from statistics import median_low
-from typing import Literal, NamedTuple, TypedDict
+from typing import Literal, NamedTuple, NotRequired, TypedDict
 
-from kcontroller_chaos.analysis.faults import FaultPeriod, applied_faults
+from kcontroller_chaos.analysis.faults import FaultPeriod, all_fault_periods
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import ProduceDisturbed, RequestDisturbed
 from pytest_kcontroller.model.request_faults import Treatment
@@ -19,7 +19,7 @@ BASELINE_WRITES = 200
 MAX_ERRORS = 5
 _MAX_NAME = 50
 
-ErrorKind = Literal["failed", "rejected", "unanswered"]
+ErrorKind = Literal["failed", "rejected", "unanswered", "delayed"]
 
 
 class WriteResult(NamedTuple):
@@ -32,17 +32,19 @@ class WriteResult(NamedTuple):
 
 
 class ErrorCount(TypedDict):
-    """A client reported `failed` writes. A fault on Produce `rejected` requests, or left them `unanswered`."""
+    """A client reported `failed` writes. A fault `rejected` or `delayed` requests, or left them `unanswered`."""
 
     kind: ErrorKind
     error: str
     count: int
+    request: NotRequired[str]
+    """The API of the requests that a fault hit on Kafka's brokers."""
 
 
 class ClientEffect(TypedDict):
     fault: str
     errors: list[ErrorCount] | None
-    """None if no write was in progress."""
+    """None if no write was in progress, and the fault hit no request."""
     slowest_us: int | None
     """The longest latency of an acknowledged write that overlaps the fault."""
     before_us: int | None
@@ -54,7 +56,7 @@ def client_effects(history: History, results: Iterable[WriteResult]) -> list[Cli
     writes = sorted(results, key=attrgetter("to_us"))
     longest_us = max((write.to_us - write.from_us for write in writes), default=0)
     periods = defaultdict[str, list[FaultPeriod]](list)
-    for period in applied_faults(history):
+    for period in all_fault_periods(history):
         if period.fault is not None:
             periods[period.fault].append(period)
 
@@ -101,10 +103,20 @@ def _errors(history: History, fault: str, writes: Iterable[WriteResult]) -> list
     counts = Counter[tuple[ErrorKind, str]]()
     for place, (error, count) in enumerate(failed.most_common()):
         counts["failed", error if place < MAX_ERRORS else ""] += count
-    injected = [event["error"] for event in history.of(ProduceDisturbed) if event["point"].endswith(f":{fault}")]
+    for event in history.of(ProduceDisturbed):
+        if event["point"].endswith(f":{fault}"):
+            counts["rejected" if event["error"] else "unanswered", event["error"] or ""] += 1
+    errors = [ErrorCount(kind=kind, error=error, count=count) for (kind, error), count in counts.items()]
+    return errors + _hits(history, fault)
+
+
+def _hits(history: History, fault: str) -> list[ErrorCount]:
+    counts = Counter[tuple[ErrorKind, str, str]]()
     for hit in history.of(RequestDisturbed):
-        if hit["fault"] == fault and hit["request"] == "Produce" and hit["treatment"] != Treatment.HOLD:
-            injected.append(hit["error"])
-    for name in injected:
-        counts["rejected" if name else "unanswered", name or ""] += 1
-    return [ErrorCount(kind=kind, error=error, count=count) for (kind, error), count in counts.items()]
+        if hit["fault"] == fault:
+            without_error: ErrorKind = "delayed" if hit["treatment"] == Treatment.HOLD else "unanswered"
+            counts["rejected" if hit["error"] else without_error, hit["error"] or "", hit["request"]] += 1
+    return [
+        ErrorCount(kind=kind, error=error, count=count, request=request)
+        for (kind, error, request), count in counts.items()
+    ]

@@ -245,3 +245,10 @@ def _entry(fault: FaultPeriod | None, outage: Outage | None) -> LongestOutage:
         from_us=outage.from_us if outage else None,
         unfinished=outage.unfinished if outage else False,
     )
+
+
+def outage_text(length_us: int) -> str:
+    """A producer samples too rarely for hundredths of a long outage to mean anything."""
+    if length_us < 100_000:
+        return f"{length_us / 1000:.0f} ms"
+    return f"{length_us / 1e6:.2f} s" if length_us < 1_000_000 else f"{length_us / 1e6:,.1f} s"

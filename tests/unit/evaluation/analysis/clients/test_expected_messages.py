@@ -208,5 +208,5 @@ def test_each_violated_check_has_its_own_example_and_count():
     assert unexpected.startswith("nothing-unexpected: ")
     assert "lacks 'b'" in lost
     assert "'y'" in unexpected
-    assert unexpected.endswith("(and 1 more)")
+    assert unexpected.endswith("(1 further finding)")
     assert not lost.endswith("more)")
