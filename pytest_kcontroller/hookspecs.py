@@ -22,8 +22,6 @@ A plugin is a module (or object) with functions marked by `hookimpl`. It is foun
         return [RackSticky]
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ Logs and messages get asterisks. *Evidence*, such as a record or a znode's data,
 keep different values different.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ A context variable would not do: a simulated task keeps the context in which it 
 to everything that the simulation's thread runs.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 A Windows command also works in cmd.exe, unless it has `$`, a backtick or `%`, or both variables and quoted words.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """Configuration and fixtures for all tests. A fixture for one topic belongs in its test file."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ An effect applies to each node that the fault targets, except those on ZooKeeper
 what ZooKeeper's log shows, such as a deleted znode. The history stores the effects in `fault.asked`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, fields
 from typing import Any, ClassVar, Literal
@@ -57,7 +55,7 @@ class Effect:
                 if value not in _CHOICES[field.name]:
                     raise ValueError(f"{where} must be one of {', '.join(_CHOICES[field.name])}, not {value!r}")
             elif not isinstance(value, int | float) or not (field.name == "peer" or 0 <= value < 2**53):
-                raise ValueError(f"{where} must be a {field.type} that is not negative, not {value!r}")
+                raise ValueError(f"{where} must be a number that is not negative, not {value!r}")
 
 
 @dataclass(frozen=True, kw_only=True)

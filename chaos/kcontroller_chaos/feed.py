@@ -4,8 +4,6 @@ The engine, triggers and fault observers read it. Only the engine's own events c
 evidence.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

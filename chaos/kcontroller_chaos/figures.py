@@ -3,8 +3,6 @@
 A plugin returns its figures from the hook `kcontroller_figures`. The built-in ones are in `evaluation.figures`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Creates a built-in selector or strategy by name, for a plugin that delegates to it."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 from functools import cache

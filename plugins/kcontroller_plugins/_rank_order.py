@@ -1,7 +1,5 @@
 """Compares the ranks that a selector or a strategy gives to brokers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The base class of a selector that only ranks the candidates."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from types import MappingProxyType
 from typing import Any

@@ -1,7 +1,5 @@
 """The two orders in which a RankingStrategy chooses among brokers of equal rank. An instance serves one request."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Collection, Sequence

@@ -3,8 +3,6 @@
 docs/4-internals/protocols.md lists how the broker differs from Kafka 3.9's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 

@@ -4,8 +4,6 @@ One request with all pending changes is in flight at a time. Failures are retrie
 controller. Source: kafka.server.DefaultAlterPartitionManager and NodeToControllerChannelManager (3.9).
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from pytest_kcontroller.broker.replicas import PendingIsr, Replica

@@ -10,8 +10,6 @@ kafka.server.ReplicaManager (checkpointHighWatermarks, handleLogDirFailure), Off
 (createAndValidateLogDirs, getOrCreateLog, nextLogDirs, handleLogDirFailure).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

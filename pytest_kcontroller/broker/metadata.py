@@ -3,8 +3,6 @@
 Source: kafka.server.metadata.ZkMetadataCache (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import lru_cache
 

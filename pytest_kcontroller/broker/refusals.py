@@ -1,7 +1,5 @@
 """Records the requests that Kafka would serve and a built-in node rejects. A client often shows only a timeout."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.model.history import NodeRefusedRequest, Record
 
 USE_KAFKA = 'use the kafka backend, with @pytest.mark.kcontroller(backend="kafka") or --backend kafka'

@@ -6,8 +6,6 @@ kafka.server.BrokerMetadataCheckpoint (3.9).
 In older Kafka, KafkaHealthcheck registers the broker with ZkUtils.registerBrokerInZk and ZKCheckedEphemeral.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 

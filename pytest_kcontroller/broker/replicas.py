@@ -5,8 +5,6 @@ makeFollower, handleAlterPartitionUpdate, handleAlterPartitionError), kafka.serv
 3.9.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable
 from dataclasses import replace
 

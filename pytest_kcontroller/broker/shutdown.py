@@ -4,8 +4,6 @@ The broker stops whatever the outcome. Kafka backs off for 5 s and waits 30 s fo
 shorter, because a test waits for the node to stop. Source: kafka.server.KafkaServer.controlledShutdown (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

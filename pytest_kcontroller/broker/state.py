@@ -1,7 +1,5 @@
 """The state of one broker, which controller requests modify."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Protocol
 

@@ -7,8 +7,6 @@ counts as unset.
 Sources: kafka.server.TopicConfigHandler, kafka.server.DynamicLogConfig (3.9), KIP-226.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from contextlib import suppress

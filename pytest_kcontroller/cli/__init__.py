@@ -4,8 +4,6 @@ Each subcommand is a module with `HELP`, `add_arguments(parser)` and `run(args)`
 `--help` imports all of them, so they import heavy dependencies inside `run`.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import os

@@ -1,7 +1,5 @@
 """Options, argument types and checks that several commands share."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

@@ -1,7 +1,5 @@
 """The options that choose a real cluster's ZooKeeper, toxiproxy server and node image, named as in pytest."""
 
-from __future__ import annotations
-
 import argparse
 from contextlib import AbstractContextManager, nullcontext
 

@@ -1,7 +1,5 @@
 """`kcontroller report` as a script for `spark-submit`, which provides the JVM, the master and the settings."""
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import nullcontext

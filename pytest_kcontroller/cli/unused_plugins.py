@@ -1,7 +1,5 @@
 """Notes on the modules of `--plugin` that provide something which no run of the command uses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import filterfalse
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Detects fatal infrastructure failures of a real cluster, such as the exit of ZooKeeper or the proxy server."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path

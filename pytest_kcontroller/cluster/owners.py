@@ -4,8 +4,6 @@ In those recipes (ZooKeeper's, kazoo's, Curator's, go-zookeeper's) the path itse
 creates a sequential child, and the lowest number wins. A semaphore is owned by the session with its oldest lease.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """The `processes` argument of faults and fixture methods, which chooses all processes of a node or the main one."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.cluster.capabilities import BROKERS, MAIN_PROCESSES, MainProcesses
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError

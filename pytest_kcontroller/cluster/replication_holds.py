@@ -4,8 +4,6 @@ A link has one toxic of each type and direction, so a hold and another cut would
 link is held, the other `timeout` toxics are therefore kept here, and the release puts them in place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from pytest_kcontroller.cluster.capabilities import REPORTS

@@ -1,7 +1,5 @@
 """Parses the status reports of built-in nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reads a snapshot of the controller, epoch, broker and partition znodes, and checks whether they have converged."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Errors for invalid cluster calls, shared so that every backend words them identically."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pytest_kcontroller.cluster.contract import NodeSession

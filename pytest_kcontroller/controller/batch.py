@@ -12,8 +12,6 @@ Kafka's brokers get whole requests. They rewrite their checkpoint of high waterm
 `Requests.send` is Kafka's sendRequestsToBrokers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import chain, groupby, islice

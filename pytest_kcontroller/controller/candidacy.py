@@ -5,8 +5,6 @@ Source: kafka.zk.KafkaZkClient.registerControllerAndIncrementControllerEpoch (3.
 Older Kafka takes two steps: ZookeeperLeaderElector.elect, and KafkaController.incrementControllerEpoch.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.model.cluster import next_epoch

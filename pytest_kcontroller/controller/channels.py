@@ -1,7 +1,5 @@
 """Per broker: one queue, one connection and one request in flight, which keeps order (ControllerChannelManager)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

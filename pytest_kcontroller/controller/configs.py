@@ -6,8 +6,6 @@ If ZooKeeper has neither, the node's static setting applies.
 Sources: kafka.zk.KafkaZkClient.getLogConfigs, kafka.server.DynamicBrokerConfig, kafka.server.ZkConfigManager (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ tuples and lists are sorted by partition. An index is sorted on demand, and only
 Source: kafka.controller.ControllerContext (3.9).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -6,8 +6,6 @@ kcontroller_chaos/conformance/deliberate.py lists the deliberate differences fro
 `resign` is Kafka's onControllerResignation, which older releases call as onResigningAsLeader.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from functools import partial

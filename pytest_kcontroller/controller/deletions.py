@@ -4,8 +4,6 @@ Source: topicsToBeDeleted, topicsWithDeletionStarted and topicsIneligibleForDele
 kafka.controller.ControllerContext (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 

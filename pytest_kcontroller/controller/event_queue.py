@@ -3,8 +3,6 @@
 Older Kafka has no queue: its listeners share controllerLock.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Older Kafka calls it as onBecomingLeader. `load` is Kafka's initializeControllerContext.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller import topic_deletion
 from pytest_kcontroller.controller.decide.reassignment import stray_replicas
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import schedule_first

@@ -18,8 +18,6 @@ Source: kafka.controller.KafkaController.process and QueuedEvent (3.9), which re
 everything else.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass
 

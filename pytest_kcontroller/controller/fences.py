@@ -1,7 +1,5 @@
 """The controller epoch check for each kind of write (KAFKA-6082). Each is replaceable, so that a mutant can remove it."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.store import Fence, Store

@@ -7,8 +7,6 @@ above the high watermark. But any replica answers a Fetch beyond its log with th
 Sources: kafka.cluster.Partition.readRecords, LeaderEpochFileCache.endOffsetFor (3.9).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Reads brokers and topics from ZooKeeper and watches them. A corrupt znode is reported and skipped."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 Kafka's ZooKeeper controller has no such step. KIP-966 proposes one for unclean recovery.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing
 from functools import partial

@@ -4,8 +4,6 @@ Rates are reported as counts, and times as count, total and maximum. Source: kaf
 KafkaController, ControllerEventManager (3.9).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from pytest_kcontroller.controller.context import Context

@@ -1,7 +1,5 @@
 """Reads and deletes the sequential znodes with which brokers notify the controller."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 

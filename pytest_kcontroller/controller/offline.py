@@ -1,7 +1,5 @@
 """Handles replicas that go offline because their broker or log directory has failed."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller import topic_deletion
 from pytest_kcontroller.controller.context import Replicas
 from pytest_kcontroller.controller.term import Term

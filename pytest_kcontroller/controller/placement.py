@@ -5,8 +5,6 @@ the nodes in UpdateMetadata, and so to controller-only nodes as well. Replacing 
 leaders, so all new partitions are placed again, by Kafka's rule.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import count, islice
 

@@ -3,8 +3,6 @@
 The trace is not part of the history, and tracing does not affect a run. Outside `tracing`, the calls do nothing.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager

@@ -39,8 +39,6 @@ In older Kafka, `start` is initiateReassignReplicasForTopicPartition, and `compl
 ReassignedPartitionsIsrChangeListener.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 

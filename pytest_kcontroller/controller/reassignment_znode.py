@@ -4,8 +4,6 @@ Kafka reads the znode only when it is created and overwrites it unconditionally,
 never run (KAFKA-9478). This controller handles every change and writes conditionally.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from pytest_kcontroller.controller.fences import fence_of_notifications

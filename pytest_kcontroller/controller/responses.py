@@ -1,7 +1,5 @@
 """Records broker responses in the history on arrival, bypassing the event queue so that their times are accurate."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pytest_kcontroller.model.history import LeaderAnswered, Record, ReplicasDeleted

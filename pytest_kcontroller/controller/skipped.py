@@ -1,7 +1,5 @@
 """Reports what the controller skips in ZooKeeper: once per controller epoch, however often the znode is read."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.model.history import ControllerEventFailed, Record
 from pytest_kcontroller.zookeeper.session import Node
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError

@@ -8,8 +8,6 @@ The public functions also run any step that has become due, and raise FencedErro
 kafka.controller.TopicDeletionManager (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 
 from pytest_kcontroller.controller.context import Context, Replicas

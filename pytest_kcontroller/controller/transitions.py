@@ -5,8 +5,6 @@ continues. Source: `validPreviousStates` in kafka.controller.PartitionStateMachi
 formerly assertValidPreviousStates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The cache directory. It holds only files that can be rebuilt, named after their inputs."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Stops several components, continuing after failures and reporting all of them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 

@@ -1,7 +1,5 @@
 """Limits on a cluster's settings, the same for campaign files, markers and the command line."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.model import topology
 
 MAX_NODES = topology.MAX_NODES

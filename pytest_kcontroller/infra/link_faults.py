@@ -1,7 +1,5 @@
 """Toxics, limits and verification thresholds that `zk_proxy` and the link faults of campaigns share."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import BANDWIDTH, Stream, Toxic
 

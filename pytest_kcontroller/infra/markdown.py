@@ -1,7 +1,5 @@
 """Writes untrusted text into Markdown, such as the summary of a CI job."""
 
-from __future__ import annotations
-
 import re
 
 from pytest_kcontroller.utils.text import printable

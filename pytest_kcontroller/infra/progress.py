@@ -1,7 +1,5 @@
 """Reports the progress of slow preparations on stderr, also while pytest captures it."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

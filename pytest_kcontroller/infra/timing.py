@@ -1,7 +1,5 @@
 """Scales timeouts for slow machines, and measures CPU starvation."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 
 from pytest_kcontroller.per_thread import PerThread

@@ -1,7 +1,5 @@
 """Tells a strategy's caller what `allows` returned, even if an overridden `assign` replaces the base class's error."""
 
-from __future__ import annotations
-
 from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

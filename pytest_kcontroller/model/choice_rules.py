@@ -1,7 +1,5 @@
 """The rules on one result of a selector. The contract, `run-selector` and every run apply them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

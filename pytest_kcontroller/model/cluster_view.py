@@ -1,7 +1,5 @@
 """What a plugin can read about the whole cluster. Each value is computed when it is first read."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import InitVar, dataclass

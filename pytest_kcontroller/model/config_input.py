@@ -1,7 +1,5 @@
 """The topic's configs as an input of a plugin. They take a ZooKeeper read, so a plugin declares that it needs them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Any, NoReturn

@@ -1,7 +1,5 @@
 """The brokers that a RankingStrategy excluded. Its result carries them, for the rules that count brokers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 from functools import cached_property
 

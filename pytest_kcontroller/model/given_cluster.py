@@ -1,7 +1,5 @@
 """Completes the cluster that a unit test or a view file describes, so that it agrees with the partition."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition

@@ -1,7 +1,5 @@
 """Records the exceptions that only a bug can cause, for the invariant `no-internal-errors`."""
 
-from __future__ import annotations
-
 from traceback import walk_tb
 
 from pytest_kcontroller.model.history import NodeInternalError, Record

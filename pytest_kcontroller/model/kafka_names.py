@@ -3,8 +3,6 @@
 Source: kafka.server.KafkaConfig.configDef() and LogConfig.configNames(), without the internal settings.
 """
 
-from __future__ import annotations
-
 __all__ = ["KAFKA_4_NAMES", "KAFKA_4_TOPIC_NAMES", "KAFKA_NAMES"]
 
 _NAMES = """

@@ -1,7 +1,5 @@
 """Finds rack names that differ although they look the same. Each would count as a rack, and so spoil a placement."""
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Iterable
 

@@ -3,8 +3,6 @@
 Each function returns None if its rule does not apply to the request, and an empty string if the rule holds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pytest_kcontroller.model.assignment import AssignmentRequest

@@ -1,7 +1,5 @@
 """The defaults that selectors and strategies get. A stored run keeps those of its release."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 

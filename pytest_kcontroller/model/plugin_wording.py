@@ -1,7 +1,5 @@
 """Words for what a run tested of a chosen selector or strategy, shared by pytest, the commands and the report."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.model import situations

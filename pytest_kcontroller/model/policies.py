@@ -1,7 +1,5 @@
 """The policy rules for selectors and strategies, which a plugin may waive. Every other rule is a safety rule."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from pytest_kcontroller.errors import UsageError

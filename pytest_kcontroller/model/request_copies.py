@@ -1,7 +1,5 @@
 """Keeps `copy.deepcopy(request)` from copying the cluster for a strategy that never reads `topics`."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import fields
 from typing import Any, NamedTuple

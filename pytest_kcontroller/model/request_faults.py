@@ -4,8 +4,6 @@ An error is listed only if a broker can give it to a correct client, and only wi
 the state that the error reports. Errors that report lost data, or that need a real second member, are left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """Copies a plugin's result into plain values, so that it cannot change after validation. Invalid parts stay as they are."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

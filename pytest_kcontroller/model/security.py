@@ -1,7 +1,5 @@
 """Kafka's security protocols, which are the values of a cluster's `security`."""
 
-from __future__ import annotations
-
 PLAINTEXT = "PLAINTEXT"
 PROTOCOLS = (PLAINTEXT, "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 LISTENER = "SECURE"

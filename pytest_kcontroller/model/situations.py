@@ -1,7 +1,5 @@
 """The situations in which a selector or strategy is called. Runs count them, so that a pass says what was tested."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from pytest_kcontroller.model.assignment import AssignmentRequest

@@ -1,7 +1,5 @@
 """Counts the preferred leaders' successors, so that a strategy can take turns without reading every partition."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field

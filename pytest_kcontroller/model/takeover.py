@@ -1,7 +1,5 @@
 """The leaders that a broker has after it takes over from a failed one."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from itertools import chain

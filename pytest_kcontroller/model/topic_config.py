@@ -7,8 +7,6 @@ Sources: org.apache.kafka.storage.internals.log.LogConfig, org.apache.kafka.serv
 QuotaConfigs (3.9.1).
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """A cluster's node ids and racks, validated in the same way for markers, campaigns and `kcontroller up`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The fault targets `workload:ID` and `workload:ID/N`, which name a user's client instead of a node."""
 
-from __future__ import annotations
-
 PREFIX = "workload:"
 
 

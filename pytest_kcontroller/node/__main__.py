@@ -1,7 +1,5 @@
 """`python -m pytest_kcontroller.node SETTINGS.json` runs one node in the foreground."""
 
-from __future__ import annotations
-
 import sys
 
 from pytest_kcontroller.node.process import command

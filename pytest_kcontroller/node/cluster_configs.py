@@ -3,8 +3,6 @@
 Sources: kafka.server.ConfigHelper, org.apache.kafka.server.config.ServerTopicConfigSynonyms (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import cast

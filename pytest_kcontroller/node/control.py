@@ -15,8 +15,6 @@
 A response has "ok": true, or "ok": false and an "error". The socket works even if ZooKeeper or the network is down.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -4,8 +4,6 @@ A relayed response would list one broker's groups, transactions or logs twice. T
 the requests need no decoding and the responses are constant. Source: the message definitions of Kafka 3.9.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Mapping
 

@@ -1,7 +1,5 @@
 """Records where a user's client begins to read each partition, as the relay does on Kafka's brokers."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from pytest_kcontroller.model.history import Record, TrafficFetchBegan

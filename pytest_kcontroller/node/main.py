@@ -5,8 +5,6 @@ controller handles the expiry, the node opens a new session, the broker register
 runs for election.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Runs a node as a process: sets up the runtime, plugins, mutant and signal handlers, and reports start-up errors."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

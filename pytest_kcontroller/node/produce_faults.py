@@ -1,7 +1,5 @@
 """Injects faults into Produce requests: returns an error for a partition, or drops the response."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from copy import copy
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Reads a node's settings from Kafka's server.properties."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -4,8 +4,6 @@ Relayed, they would get NOT_CONTROLLER, which clients retry, or move another nod
 These APIs have no schemas here. Source: the message definitions of Kafka 3.9.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Mapping
 from functools import partial

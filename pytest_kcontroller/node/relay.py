@@ -8,8 +8,6 @@ The relay uses the brokers' client links, as the client itself would. So it neve
 link between nodes does not affect it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection, Mapping

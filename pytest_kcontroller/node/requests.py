@@ -1,7 +1,5 @@
 """Injects faults into incoming requests: holds a request before it is handled, or drops its response."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from typing import Any

@@ -1,7 +1,5 @@
 """What happens when Kafka executes a plan and then elects its preferred leaders."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 

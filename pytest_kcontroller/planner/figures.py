@@ -1,7 +1,5 @@
 """Describes the difference between two placements, as a reassignment plan and as figures."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

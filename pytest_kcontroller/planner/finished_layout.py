@@ -1,7 +1,5 @@
 """The own rule's findings in the finished layout. With --no-strict-layout, it is not checked."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from pytest_kcontroller.planner.own_rule import Finding, PlanVerdict

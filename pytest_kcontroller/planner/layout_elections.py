@@ -1,7 +1,5 @@
 """Runs elections in a layout with the controller's own code, for a selector or for Kafka's rule."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import partial

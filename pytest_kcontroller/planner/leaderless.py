@@ -3,8 +3,6 @@
 A new replica of such a partition stays empty. An unclean election can make it the leader, which destroys the records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.layouts.layout import Layout

@@ -1,7 +1,5 @@
 """Which brokers are down, according to Kafka's own lists. A list that a person typed proves nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 

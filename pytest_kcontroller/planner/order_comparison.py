@@ -1,7 +1,5 @@
 """Compares the elections that Kafka holds in a layout with those of a selector, in four kinds of failure."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass

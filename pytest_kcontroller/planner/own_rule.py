@@ -1,7 +1,5 @@
 """The verdict of a plugin's own rule on a plan."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field

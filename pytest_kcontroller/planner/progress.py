@@ -1,7 +1,5 @@
 """How far a plan has come."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import TypeVar
 

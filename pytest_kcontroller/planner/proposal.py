@@ -1,7 +1,5 @@
 """The input of a plan, and what a selector or a strategy proposes for it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the partitions that a strategy puts in fewer racks than today, although the brokers that it allows have more."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from kcontroller_plugins.assignments.striped import StripedStrategy

@@ -1,7 +1,5 @@
 """Orders each partition's replicas by a selector's choices. Kafka elects the first live in-sync replica of that order."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 

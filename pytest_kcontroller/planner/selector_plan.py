@@ -1,7 +1,5 @@
 """The proposal of `rebalance --selector`: a new order of each partition's replicas, and how well it fits the selector."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict

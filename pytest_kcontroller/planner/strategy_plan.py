@@ -1,7 +1,5 @@
 """The proposal of `rebalance --assignment`: a strategy's placement of an existing cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

@@ -4,8 +4,6 @@ A request has the later topics at their old places, so a rule that reads them is
 A rule about the best choice at the time can rightly fail there, so only the user can say whether that result counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Calls an assignment strategy, validates its result, and falls back to the built-in strategy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Finds out whether a plugin's code reads an attribute. It inspects bytecode, because a plugin may have no source."""
 
-from __future__ import annotations
-
 import dis
 import sys
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Lets a child process, or a command that the user copies, import the same plugins as this process."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.metadata
 import importlib.util

@@ -3,8 +3,6 @@
 A child process has its parent's import path in another order, so the parent pins the copy that it uses itself.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import os

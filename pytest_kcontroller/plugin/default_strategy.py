@@ -1,7 +1,5 @@
 """The replica placement of a cluster that chooses no strategy. As in Kafka, it uses racks if every broker has one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy

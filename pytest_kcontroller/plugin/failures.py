@@ -1,7 +1,5 @@
 """Describes an exception from a plugin's import, hooks or constructor: its message, its traceback and a hint."""
 
-from __future__ import annotations
-
 import traceback
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Calls a hook so that each offered object, and each error, can be traced to its plugin."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field

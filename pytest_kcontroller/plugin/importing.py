@@ -3,8 +3,6 @@
 Directories are only appended to the import path, so a project's files never shadow installed packages.
 """
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import importlib.util

@@ -4,8 +4,6 @@ Reading all distributions is a third of a node's start-up time, so the result is
 changes.
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import os
 import sys

@@ -1,7 +1,5 @@
 """Checks each result of a chosen strategy against the contract's rules and its own. It changes no placement."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator
 from dataclasses import replace

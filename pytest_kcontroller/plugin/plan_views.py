@@ -1,7 +1,5 @@
 """Supplies `request.topics` while a plan is made. A request pays only for the topics that the strategy reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache, cached_property, partial

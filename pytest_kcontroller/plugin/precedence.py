@@ -1,7 +1,5 @@
 """Which plugin gets a name that two provide. A built-in one always yields, so a release may add any name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Calls an assignment strategy to place the partitions of an existing cluster. No other strategy replaces its result."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Copies and encodes the input of an assignment strategy."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict, replace
 

@@ -1,7 +1,5 @@
 """Finds the versions of the plugins, which a run stores."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib
 import importlib.metadata

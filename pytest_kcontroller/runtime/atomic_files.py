@@ -1,7 +1,5 @@
 """Writes a file so that readers see its old content or all of the new."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

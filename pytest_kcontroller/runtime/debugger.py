@@ -1,7 +1,5 @@
 """Detects that a debugger has stopped a thread, so that time limits can pause."""
 
-from __future__ import annotations
-
 import os
 import sys
 import traceback

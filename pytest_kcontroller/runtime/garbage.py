@@ -1,7 +1,5 @@
 """Garbage collection settings for simulations and reports."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Generator
 from contextlib import contextmanager

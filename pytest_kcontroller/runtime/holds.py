@@ -5,8 +5,6 @@ not armed. Once the control socket or the simulator has armed it, the task waits
 are recorded, as evidence that the fault took effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ Unlike later calls (plugin_guard.py), loading stays in the caller's thread. An i
 need a module that this thread is importing, and Ctrl-C must interrupt it as usual.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

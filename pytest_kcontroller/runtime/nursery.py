@@ -4,8 +4,6 @@ asyncio.TaskGroup keeps its tasks in a set ordered by address, so they are cance
 nursery keeps a list: tasks are cancelled newest first and awaited one by one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from types import TracebackType

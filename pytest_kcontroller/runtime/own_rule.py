@@ -1,7 +1,5 @@
 """Applies a plugin's own rule: its method `kcontroller_check`, which gets the input and the result of a call."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 A `require_` check runs before the code that needs the system, so the user gets one clear error.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal

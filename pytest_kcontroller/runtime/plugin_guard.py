@@ -8,8 +8,6 @@ threads, and only SIGTERM or SIGKILL ends it.
 docs/4-internals/plugins.md lists the limit of each call.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

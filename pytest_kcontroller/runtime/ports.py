@@ -1,7 +1,5 @@
 """The interfaces that a runtime provides to a node. Times are integer microseconds unless the name says otherwise."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol

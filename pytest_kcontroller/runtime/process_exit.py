@@ -1,7 +1,5 @@
 """Lets a process exit although a plugin has left non-daemon threads, for which Python would wait forever."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

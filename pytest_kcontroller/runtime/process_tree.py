@@ -4,8 +4,6 @@ On Linux and macOS the tree is a process group, and on Windows a job object. Nei
 both also stop a plugin that holds the GIL.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """A container's limits on CPU time and memory. Inside it, the counts of cores and of free memory are the whole host's."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The real runtime: asyncio's loop, kazoo, sockets and files."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Named random streams derived from one seed."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 

@@ -1,7 +1,5 @@
 """Scales timeouts by `$KC_TIMEOUT_SCALE`, for slow machines."""
 
-from __future__ import annotations
-
 import os
 
 from pytest_kcontroller.errors import UsageError

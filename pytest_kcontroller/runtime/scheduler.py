@@ -6,8 +6,6 @@ holds its callbacks, like SIGSTOP. Everything runs in one thread, ordered by due
 so a run is deterministic.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import logging

@@ -1,7 +1,5 @@
 """The runtime of a simulated process: the counterpart of real.py, on the loops of scheduler.py."""
 
-from __future__ import annotations
-
 import asyncio
 
 from pytest_kcontroller.errors import NotOnThisBackend

@@ -1,7 +1,5 @@
 """A thread's CPU time and run-queue time (from schedstat on Linux), so that timeouts can allow for a busy machine."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import Protocol

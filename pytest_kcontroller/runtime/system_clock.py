@@ -3,8 +3,6 @@
 freezegun replaces `time.monotonic` and `time.time`, also in modules that imported them, but not `clock_gettime`.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """Timeouts and bounded waits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from types import TracebackType

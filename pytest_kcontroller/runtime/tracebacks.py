@@ -1,7 +1,5 @@
 """Formats the frames of plugin code. A traceback has no path of this machine, so a history may store it."""
 
-from __future__ import annotations
-
 import linecache
 import os
 import sys

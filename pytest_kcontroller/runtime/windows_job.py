@@ -1,7 +1,5 @@
 """A Windows job object, whose processes the system kills when their owner exits."""
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from functools import cache

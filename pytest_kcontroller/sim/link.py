@@ -6,8 +6,6 @@
 Each channel delivers in order, whatever the faults. Channels that share a direction are independent of each other.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from contextvars import Context

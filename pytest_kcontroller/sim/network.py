@@ -5,8 +5,6 @@ When a process is killed, its written data still arrives, and then the peer sees
 `drain` never waits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import Awaitable, Callable

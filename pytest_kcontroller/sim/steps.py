@@ -1,7 +1,5 @@
 """Names the kinds of step that a node takes: its ZooKeeper operations, its requests and its disk writes."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.log.layout import SEGMENT
 from pytest_kcontroller.broker.log_dir import CHECKPOINT
 from pytest_kcontroller.sim.tap import DiskChange

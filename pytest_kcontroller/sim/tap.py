@@ -1,7 +1,5 @@
 """The interface through which an observer sees the simulated network and disks. A tap must not change anything."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple, Protocol
 
 

@@ -4,8 +4,6 @@ They imitate toxiproxy (model/toxics.py), in the fixed order timeout, limit_data
 are handled by LinkDirection (sim/link.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

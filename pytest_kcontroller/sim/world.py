@@ -1,7 +1,5 @@
 """A simulated world: a scheduler, a network, a ZooKeeper server, disks and one shared history."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pytest_kcontroller.runtime.rng import NamedRng

@@ -3,8 +3,6 @@
 Like a node, it runs on real sockets or in a simulation.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ Early versions have a flat list of partitions, and later ones a list per topic (
 flag for the whole request up to version 2, and one per partition from version 3 (KIP-570).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

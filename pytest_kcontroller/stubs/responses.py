@@ -1,7 +1,5 @@
 """A stub broker's responses: success for every partition, unless one of the test's rules applies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 

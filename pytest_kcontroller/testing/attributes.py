@@ -1,7 +1,5 @@
 """Rejects the attributes of a contract's test class that have no effect: misspelt or misplaced ones, and invalid values."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import textwrap
@@ -10,6 +8,7 @@ from collections.abc import Iterable
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils.declared import class_attributes, resembled_name
 from pytest_kcontroller.utils.text import safe_repr
+from pytest_kcontroller.utils.type_hints import annotated_names
 
 _SWITCHES = ("balanced", "may_reject", "rack_aware", "strict_policies")
 _OF_PLUGIN = ("defines_preferred_leader", "kcontroller_check", "kcontroller_waive", "needs_config", "needs_log_ends")
@@ -19,7 +18,7 @@ def check_attributes(test_class: type) -> None:
     """Raises UsageError for the first such attribute. One that the class reads itself is not misspelt."""
     contracts = [cls for cls in test_class.__mro__ if cls.__module__.startswith(f"{__package__}.")]
     own_classes = [cls for cls in test_class.__mro__ if cls not in contracts]
-    known = [name for cls in contracts for name in cls.__annotations__ if not name.startswith("_")]
+    known = [name for cls in contracts for name in annotated_names(cls) if not name.startswith("_")]
     attributes = class_attributes(own_classes)
     for name, value in attributes.items():
         where = f"{test_class.__name__}.{name}"

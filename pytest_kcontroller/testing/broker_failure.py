@@ -1,7 +1,5 @@
 """Times a selector on the failure of one broker, with the controller's own election code and a whole layout."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Writes a short regression test for a bug in one call of a selector or strategy."""
 
-from __future__ import annotations
-
 import json
 import re
 import zlib

@@ -1,7 +1,5 @@
 """Runs a contract in worker processes, and reports the result of each rule."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import pickle

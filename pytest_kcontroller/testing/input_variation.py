@@ -1,7 +1,5 @@
 """Adds the inputs to a contract's case that only some plugins read, so that the others do not pay for them."""
 
-from __future__ import annotations
-
 import random  # noqa: TID251 - seeded below
 from collections import Counter
 from collections.abc import Collection, Sequence

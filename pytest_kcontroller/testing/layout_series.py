@@ -1,7 +1,5 @@
 """Places the series of topics in the user's existing cluster, and applies the strategy's own rule there."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 

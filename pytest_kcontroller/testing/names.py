@@ -1,7 +1,5 @@
 """The user's broker ids, racks and topics, which the inputs of a contract use."""
 
-from __future__ import annotations
-
 import random  # noqa: TID251 - callers pass a seeded generator
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The parent enforces the time limits (watching.py), because a plugin can block every thread of its own process.
 """
 
-from __future__ import annotations
-
 import marshal
 import math
 import mmap

@@ -1,7 +1,5 @@
 """Passes a plugin to a new interpreter, which may be unable to import a test module by its name."""
 
-from __future__ import annotations
-
 import importlib.machinery
 import importlib.util
 import pickle

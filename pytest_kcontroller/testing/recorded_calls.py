@@ -1,7 +1,5 @@
 """Turns the failed calls in a history into a contract's violations, with the builders' arguments for each input."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

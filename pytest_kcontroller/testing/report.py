@@ -1,7 +1,5 @@
 """The result of a contract, and its wording."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum

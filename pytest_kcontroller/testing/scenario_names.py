@@ -1,7 +1,5 @@
 """Gives the scenarios of `builtin:plugins` a team's broker ids, racks and topics."""
 
-from __future__ import annotations
-
 import random  # noqa: TID251 - seeded below
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence

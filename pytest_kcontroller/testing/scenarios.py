@@ -1,7 +1,5 @@
 """Runs the scenarios of `builtin:plugins` in simulation, for one plugin and with a team's names."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The inputs of the selector contract: states in which a controller calls a selector."""
 
-from __future__ import annotations
-
 import random  # noqa: TID251 - seeded below
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Places a fixed series of topics in one growing cluster, to show what a strategy does to it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import cycle

@@ -1,7 +1,5 @@
 """The figures of a strategy's series beside those of Kafka's algorithm, and the note on a skew."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Finds a gross skew in a series: far more than Kafka's algorithm or the strategy's own exclusions explain."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 

@@ -8,8 +8,6 @@ For example, this case places an existing partition again, and drains broker 2:
 A value that a tuple repeats is used more often.
 """
 
-from __future__ import annotations
-
 import random  # noqa: TID251 - seeded below
 from collections.abc import Iterator, Sequence
 from heapq import merge

@@ -1,7 +1,5 @@
 """The controller's validation of a plugin's result."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.model import assignment, selection
 from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.election import PartitionView

@@ -4,8 +4,6 @@ Only the plugin's CPU time and the time that it is blocked count. Waiting for a 
 exceed a limit. Only Linux reports whether another process is blocked, so other systems use a `ReferenceMeter`.
 """
 
-from __future__ import annotations
-
 import subprocess
 import threading
 import time

@@ -1,7 +1,5 @@
 """Keeps code that only writes a note from failing a test or a run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

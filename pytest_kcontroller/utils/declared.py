@@ -1,7 +1,5 @@
 """Reads what a user's class declares. A plugin's `__getattr__` may respond to any name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from difflib import get_close_matches
 from inspect import getattr_static

@@ -1,7 +1,5 @@
 """Recognises the files and directories that the commands write, to explain one that is given to the wrong command."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Parses the format of java.util.Properties.load, which is Latin-1."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import re

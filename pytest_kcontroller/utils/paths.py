@@ -3,8 +3,6 @@
 `Path.exists` and `Path.is_dir` return False for both. These functions raise OSError for the second.
 """
 
-from __future__ import annotations
-
 import errno
 import stat
 from pathlib import Path

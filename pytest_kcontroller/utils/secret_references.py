@@ -1,7 +1,5 @@
 """`<secret from $NAME>` stands for an environment variable. It is stored as written, and replaced at launch."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable

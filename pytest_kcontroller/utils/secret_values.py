@@ -1,7 +1,5 @@
 """Guesses the secrets that a user did not declare, because they must stay out of the files that CI uploads."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from itertools import pairwise

@@ -3,18 +3,17 @@
 Campaign files use `Key` instead, which also has units and help texts.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, dataclass, replace
 from functools import partial
-from types import NoneType, UnionType
-from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin, get_type_hints
+from types import NoneType
+from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.utils.type_hints import type_hints
 
 _SHOWN_CHARACTERS = 40
 
@@ -177,7 +176,7 @@ def shape_of(hint: Any, *, closed: bool = False, number: Shape = NUMBER) -> Shap
     arguments = get_args(hint)
     if origin is Annotated:
         return arguments[-1] if isinstance(arguments[-1], Shape) else of(arguments[0])
-    if origin in (Union, UnionType):
+    if origin is Union:
         (inner,) = (argument for argument in arguments if argument is not NoneType)
         return nullable(of(inner))
     if origin in (list, tuple):
@@ -185,7 +184,7 @@ def shape_of(hint: Any, *, closed: bool = False, number: Shape = NUMBER) -> Shap
     if origin in (dict, Mapping):
         return OBJECT if arguments[1] is Any else mapping_of(of(arguments[1]))
     if isinstance(hint, type) and dataclasses.is_dataclass(hint):
-        hints = get_type_hints(hint, include_extras=True)
+        hints = type_hints(hint, include_extras=True)
         return _instance(hint, {field.name: of(hints[field.name]) for field in dataclasses.fields(hint)}, closed)
     return {Any: ANY, bool: BOOLEAN, int: INTEGER, float: number, str: STRING}[hint]
 

@@ -4,8 +4,6 @@ Plugins, tests and ZooKeeper may supply control characters, lone surrogates, or 
 pass through this module before they are stored or displayed.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping

@@ -4,8 +4,6 @@ Accepts what editors and shells save: UTF-8, UTF-16 and UTF-32, a byte order mar
 error is a UsageError that names the file and, where possible, the line, column and character.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import tomllib

@@ -4,8 +4,6 @@ They yield after a number of items, never after a time, so a seed always gives t
 yield. The caller must ensure that no other task sees half-finished work; the controller handles one event at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from itertools import islice

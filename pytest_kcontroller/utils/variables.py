@@ -1,7 +1,5 @@
 """Finds the environment variables of this package that are misspelt or have an invalid value."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 KNOWN = (

@@ -1,7 +1,5 @@
 """Plurals and abridged lists for messages, and the names that the fixtures and the contracts share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 NOTE_SECTION = "kcontroller note"

@@ -1,7 +1,5 @@
 """The names of all APIs of Kafka 3.9, for messages about requests that have no schema here."""
 
-from __future__ import annotations
-
 _NAMES = """
 Produce Fetch ListOffsets Metadata LeaderAndIsr StopReplica UpdateMetadata ControlledShutdown OffsetCommit OffsetFetch
 FindCoordinator JoinGroup Heartbeat LeaveGroup SyncGroup DescribeGroups ListGroups SaslHandshake ApiVersions

@@ -1,7 +1,5 @@
 """A Kafka protocol client that sends one request at a time to one address."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import TypeVar, cast

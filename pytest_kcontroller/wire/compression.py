@@ -1,7 +1,5 @@
 """Decompresses the records of a batch. gzip is built in; snappy, lz4 and zstd need cramjam (the extra `compression`)."""
 
-from __future__ import annotations
-
 import importlib
 import mmap
 import zlib

@@ -1,7 +1,5 @@
 """The Kafka error codes that this project uses (org.apache.kafka.common.protocol.Errors, 3.9)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum
 

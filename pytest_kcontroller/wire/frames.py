@@ -1,7 +1,5 @@
 """Message framing: each message on a stream is prefixed with its length as a 4-byte big-endian integer."""
 
-from __future__ import annotations
-
 import struct
 
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream

@@ -4,8 +4,6 @@ Source: RequestHeader.json (versions 1 and 2) and ResponseHeader.json (versions 
 end with tagged fields, which this module skips and never writes.
 """
 
-from __future__ import annotations
-
 import struct
 
 from pytest_kcontroller.wire.errors import MalformedMessageError

@@ -4,8 +4,6 @@ A message is a dataclass with the fields of its schema, in snake case. Arrays of
 are lists, and a uuid is 16 bytes. A field that a version lacks is not encoded, and decodes to its default.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields
 from typing import Any, ClassVar, NamedTuple

@@ -4,8 +4,6 @@ A broker stores and serves a batch in its producer's compression, and indexes on
 not cover the base offset or the leader epoch, so the leader sets both without computing it again.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator, Sequence
 from functools import lru_cache

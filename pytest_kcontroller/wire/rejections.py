@@ -3,11 +3,10 @@
 If any version of a response has no top-level error code, the error goes into one unnamed topic, partition or other entry.
 """
 
-from __future__ import annotations
-
 from dataclasses import MISSING, fields, is_dataclass
-from typing import Any, cast, get_args, get_origin, get_type_hints
+from typing import Any, cast, get_args, get_origin
 
+from pytest_kcontroller.utils.type_hints import type_hints
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Api, Response
 from pytest_kcontroller.wire.messages import (
@@ -33,7 +32,7 @@ def error_response[R: Response](kind: type[R], error: ErrorCode) -> R:
 def _with_error(kind: Any, error: ErrorCode) -> Any:
     """Returns a struct with the error in its outermost error code, or None if it has no error code."""
     struct = _blank(kind)
-    hints = get_type_hints(kind)
+    hints = type_hints(kind)
     found = False
     for name in filter(hints.__contains__, _ERRORS):
         setattr(struct, name, int(error))
@@ -55,7 +54,7 @@ def nearest_version(api: Api, version: int) -> int:
 
 def _blank(kind: Any) -> Any:
     """Returns an instance with an empty value in every required field."""
-    hints = get_type_hints(kind)
+    hints = type_hints(kind)
     required = [f.name for f in fields(kind) if f.init and f.default is MISSING and f.default_factory is MISSING]
     return kind(**{name: b"" if name in _PAYLOADS else _empty_value(hints[name]) for name in required})
 

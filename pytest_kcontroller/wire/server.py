@@ -1,7 +1,5 @@
 """The server side of a connection: decodes, handles and answers requests one at a time, in order."""
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Awaitable, Callable, Mapping

@@ -1,7 +1,5 @@
 """Topic ids: 16 bytes on the wire, unpadded URL-safe base64 in a topic's znode."""
 
-from __future__ import annotations
-
 import base64
 from functools import lru_cache
 

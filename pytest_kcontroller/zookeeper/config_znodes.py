@@ -3,8 +3,6 @@
 Sources: kafka.zk.ConfigEntityZNode, kafka.server.ZkConfigManager (3.9), KIP-21.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """ZooKeeper connect strings: `HOST:PORT[,HOST:PORT...][/chroot]`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Converts the requests and results of session.py to and from kazoo's types, applies the chroot, and adds MultiRead."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

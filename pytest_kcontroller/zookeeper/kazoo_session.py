@@ -12,8 +12,6 @@ Connection loss: the state change is reported first, then the pending requests f
 ZooKeeper's Java client, so that a later request is never applied after an earlier one was lost.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

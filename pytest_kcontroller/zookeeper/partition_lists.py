@@ -3,8 +3,6 @@
 Sources: kafka.zk.PreferredReplicaElectionZNode, IsrChangeNotificationSequenceZNode (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pytest_kcontroller.model.cluster import TopicPartition

@@ -1,7 +1,5 @@
 """/latest_producer_id_block: the last producer id block allocated to a broker (kafka.zk.ProducerIdBlockZNode, 3.9)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, json_bytes, json_object
 
 LATEST_PRODUCER_ID_BLOCK = "/latest_producer_id_block"

@@ -1,7 +1,5 @@
 """Fenced recursive deletion of znodes (kafka.zk.KafkaZkClient.deleteRecursive, 3.9)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pytest_kcontroller.zookeeper.session import Delete

@@ -1,7 +1,5 @@
 """The size of a request and the path that its errors name. Shared by the kazoo and simulated sessions."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.zookeeper import session as port
 
 MAX_REQUEST_BYTES = 1_048_575

@@ -10,8 +10,6 @@ listener. A task that awaits a future directly runs before the next delivery, so
 pipelined requests.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import field

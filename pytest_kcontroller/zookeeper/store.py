@@ -12,8 +12,6 @@ The session may then be on a server that has not applied the lost write yet, so 
 Kafka's counterpart is KafkaZkClient, formerly ZkUtils.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The entries of ZooKeeper's transaction log, whether read from a real server's files or from the simulator."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.utils.values import value
 
 

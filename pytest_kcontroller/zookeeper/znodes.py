@@ -6,8 +6,6 @@ Sources: kafka.zk.ZkData (3.9), KIP-497 (state), KIP-455 (topic znode v2), KIP-5
 (leader_recovery_state).
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

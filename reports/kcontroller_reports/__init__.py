@@ -5,8 +5,6 @@ Only `SparkExecutor`, `spark_session` and the files of a report (docs/3-referenc
 PYTEST_DONT_REWRITE
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ They are SQL text, which reaches the JVM in one call. The same expression built 
 Text from runs or users never becomes part of it.
 """
 
-from __future__ import annotations
-
 from pyspark.sql import Column
 from pyspark.sql import functions as F
 

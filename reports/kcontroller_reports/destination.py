@@ -1,7 +1,5 @@
 """A report's output directory, local or at a URL. Its contents are replaced completely or not at all."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

@@ -1,7 +1,5 @@
 """Formats values consistently for the terminal, HTML, Markdown and XML."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """Reads runs, summarises them and writes the report. The output is replaced completely or not at all."""
 
-from __future__ import annotations
-
 import threading
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -6,8 +6,6 @@ Input schemas are explicit, so that one run cannot change a column's type for th
 witnesses, selector options) are read as strings, in which Spark keeps their JSON unchanged.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from pyspark.sql.types import (

@@ -3,8 +3,6 @@
 A run's faults, elections, invariants and figures are nested in its row, so no table needs a join.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from pyspark.sql import DataFrame

@@ -1,7 +1,5 @@
 """Builds a project from the code blocks of a docs page."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

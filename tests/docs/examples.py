@@ -1,7 +1,5 @@
 """Helpers for the tests that execute the examples of the docs."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 

@@ -1,7 +1,5 @@
 """Extracts fenced blocks and command lines from the README and docs/."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Executes the examples of the pages on campaigns."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

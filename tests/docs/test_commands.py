@@ -8,8 +8,6 @@ Outside console blocks, the commands of other programs do not run as written:
 - `spark-submit`: it needs the reader's cluster. tests/integration/spark runs it on a local one.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Every example in README and docs/ does what the page says."""
 
-from __future__ import annotations
-
 import configparser
 import json
 import re

@@ -1,7 +1,5 @@
 """Executes the examples of Getting started, three guides, and the fixture reference."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

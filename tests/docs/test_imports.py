@@ -1,7 +1,5 @@
 """Each name can be imported from the module that the reference gives for it."""
 
-from __future__ import annotations
-
 import importlib
 import re
 

@@ -1,7 +1,5 @@
 """Executes the examples of the pages on plugins."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import textwrap

@@ -1,7 +1,5 @@
 """Executes the examples of the pages on a user's own service."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

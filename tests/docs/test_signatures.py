@@ -1,7 +1,5 @@
 """The signatures in handwritten tables match the code: parameter names, order and keyword-only parameters."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Iterator

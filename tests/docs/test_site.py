@@ -1,7 +1,5 @@
 """The built site works from a folder, offline, at desktop and phone widths."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -3,8 +3,6 @@
 `--kc-vectors FILE` runs only the vectors in that file. `--kc-scenarios DIR` runs only the recordings in that directory.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

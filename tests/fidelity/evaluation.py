@@ -1,7 +1,5 @@
 """Selects the vectors to run, and compares the controller's results with them."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """Known differences from the vectors, with their reasons. A table in tests/fidelity/README.md is generated from them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

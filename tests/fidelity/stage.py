@@ -1,7 +1,5 @@
 """Sets up a ControllerBox in the state that a vector specifies, so that a single transition can be tested."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests for --kc-vectors and --kc-scenarios."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

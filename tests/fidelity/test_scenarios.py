@@ -1,7 +1,5 @@
 """Plays every built-in recording (or those of --kc-scenarios) on the built-in controller."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Runs the scenes in sequence on one cluster with real processes and ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from pathlib import Path

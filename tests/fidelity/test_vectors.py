@@ -1,7 +1,5 @@
 """Runs every vector in tests/data/vectors.json and generated.json (or --kc-vectors) through the real code."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -5,8 +5,6 @@
 Each operation (tests/fidelity/operations) defines the keys of `inputs` and `expected`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Fixtures that several integration tests share, such as a frame-aware ZooKeeper proxy and the Docker images."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

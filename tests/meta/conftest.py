@@ -1,7 +1,5 @@
 """Puts this directory and tests/tools on the import path."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

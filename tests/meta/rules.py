@@ -1,7 +1,5 @@
 """Static checks of the code base's rules (CONTRIBUTING.md). Each function returns the violations."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Mapping
 from pathlib import Path

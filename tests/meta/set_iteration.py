@@ -8,8 +8,6 @@ Order-independent uses are allowed: `sorted`, `len`, `any`, `all`, `sum`, `set`,
 key, membership tests and set comprehensions.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

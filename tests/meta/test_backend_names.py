@@ -1,7 +1,5 @@
 """Only the registry knows backends by name. Other code tests their properties."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

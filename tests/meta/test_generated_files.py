@@ -1,7 +1,5 @@
 """Generated files are up to date. `make generated` rewrites them."""
 
-from __future__ import annotations
-
 import pytest
 from generated import FILES, ROOT, Generated, NoSuchPartError, with_part
 

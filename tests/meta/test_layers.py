@@ -1,7 +1,5 @@
 """The import contracts in pyproject.toml hold, and each of them can fail."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The rules hold, and each of them can fail."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

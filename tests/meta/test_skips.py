@@ -1,7 +1,5 @@
 """On a machine with only Python, tests that need other tools are skipped with the reason."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Every test has a timeout, and tests poll only through tests/tools/waiting.py."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import subprocess

@@ -3,8 +3,6 @@
 All must hold, and each must prove that it still reaches its bug (proofs.py).
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

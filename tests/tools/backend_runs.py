@@ -1,7 +1,5 @@
 """Runs pytest in a separate process, on the `sim` or the `kafka` backend."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Builds record batches as other producers do: compressed, with any timestamps, or malformed."""
 
-from __future__ import annotations
-
 import gzip
 import struct
 from collections.abc import Callable, Sequence

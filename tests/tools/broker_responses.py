@@ -1,7 +1,5 @@
 """Builds a broker's response to a controller request."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

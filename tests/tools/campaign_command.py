@@ -1,7 +1,5 @@
 """Runs `kcontroller campaign run` in a separate process, and reads the run directory."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parts of minimal campaign files."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The argument parsers of `kcontroller` and its commands."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator
 

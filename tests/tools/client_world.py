@@ -1,7 +1,5 @@
 """Three simulated nodes and a client that sends them requests over the simulated network."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any, TypeVar

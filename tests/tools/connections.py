@@ -1,7 +1,5 @@
 """Lists the TCP connections of a process through the operating system."""
 
-from __future__ import annotations
-
 import psutil
 
 from pytest_kcontroller.errors import EnvironmentFailure

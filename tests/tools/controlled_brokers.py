@@ -3,8 +3,6 @@
 It is also the plugin of its selector, which extends `demote` of Getting started.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections import Counter

@@ -12,8 +12,6 @@ Brokers are only znodes that the box writes. Controller requests go through the 
 returns when the controller is idle; inside `with box.paused():` events pile up instead. Partitions are named like `t-0`.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

@@ -1,7 +1,5 @@
 """Generates the event and selector tables of the docs."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import pkgutil

@@ -5,8 +5,6 @@
 This tests the tests: every vector in bad.json must fail. `note` fields stay unchanged. The output is deterministic.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import zlib

@@ -7,8 +7,6 @@
 As a script, this module runs in the checkout of any release, with that release's packages. So it imports them late.
 """
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import importlib

@@ -1,7 +1,5 @@
 """Builds campaigns with two controller changes, and bugs that skip a controller's duty between them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

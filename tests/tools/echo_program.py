@@ -1,7 +1,5 @@
 """A TCP server and a client, for the tests of the relays in front of a user's program."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable

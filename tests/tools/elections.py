@@ -1,7 +1,5 @@
 """Requests leader elections from a ControllerBox."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.events.replica_leader_election import (
     ElectLeaders,
     ElectLeadersResult,

@@ -1,7 +1,5 @@
 """Reads the state of a ZooKeeper ensemble's servers, for the tests of faults on them."""
 
-from __future__ import annotations
-
 from pytest_kcontroller import KCluster
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
 from pytest_kcontroller.infra.timing import scaled

@@ -4,8 +4,6 @@ No key is `NotRequired`, although older runs and some transactions lack a few. m
 pyright would reject correct plugins, such as one that reads `txn["ops"]` of a multi.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Annotated, Any, get_args, get_origin, get_type_hints

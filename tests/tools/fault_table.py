@@ -9,8 +9,6 @@ clients try the other servers and sessions expire.
 A fault may be missing on a backend only if it declares a capability that the backend lacks.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -1,7 +1,5 @@
 """Generates the tables in tests/fidelity/README.md: what is compared with Kafka, what is skipped and what differs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 

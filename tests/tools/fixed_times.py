@@ -1,7 +1,5 @@
 """Finds faults that a test started at a fixed time on a real backend, where they race whatever is still starting."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A pytest plugin that reduces the time that the suite spends in Python's garbage collector."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Generator
 

@@ -10,8 +10,6 @@ A whole file is text from a function; a part of a page stands between two commen
 site_parts.py has the parts that only the site shows.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

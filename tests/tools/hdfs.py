@@ -3,8 +3,6 @@
 Maven fetches its jars once, into KC_TEST_CACHE or else the user's cache, in the version of pyspark's Hadoop client.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Notes the order in which a test's faults are healed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 

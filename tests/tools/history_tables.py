@@ -1,7 +1,5 @@
 """Generates the event tables of docs/4-internals/history.md from the event classes."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import ModuleType, NoneType, UnionType

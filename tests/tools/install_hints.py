@@ -1,7 +1,5 @@
 """Finds commands that install the project by name."""
 
-from __future__ import annotations
-
 import re
 
 BY_NAME = re.compile(

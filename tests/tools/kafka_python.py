@@ -1,7 +1,5 @@
 """Helpers for the clients of kafka-python."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

@@ -4,8 +4,6 @@ Each fixture's value is a valid `kafka_release`. This module is a pytest plugin:
 second time, and both would remove the same image.
 """
 
-from __future__ import annotations
-
 import io
 import shlex
 import sys

@@ -4,8 +4,6 @@
 differs between servers: times, zxids, session ids and exception text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

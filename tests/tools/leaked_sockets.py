@@ -4,8 +4,6 @@ kafka-python 3.0.12 sometimes leaks a socket if the client is closed while it co
 close the socket is never cancelled.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ a page form one module. Each line keeps the number that it has on the page. Para
 type that the table in docs/3-reference/fixtures.md recommends.
 """
 
-from __future__ import annotations
-
 import ast
 import json
 import re

@@ -3,8 +3,6 @@
 The namespaces have no names. The kernel removes each with its thread and its sockets, even if the test is killed.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The programs talk.py and elect.py, and the checks that apply to them both as processes and in containers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

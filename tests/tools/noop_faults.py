@@ -1,7 +1,5 @@
 """Runs the `--noop-fault` check for many faults at once: a fault that was not injected must not be observed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any

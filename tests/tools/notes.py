@@ -3,8 +3,6 @@
 Any other note fails the test. That of a `slow` test, which may be due to its tools, only stays in the summary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 
 import pytest

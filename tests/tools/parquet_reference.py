@@ -1,7 +1,5 @@
 """The manual's reference of the report's Parquet columns. A column without a description raises KeyError."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from pyspark.sql.types import StructField

@@ -5,8 +5,6 @@ Standard input is a socket. A request is an eight-byte length, a JSON object (`a
 descriptors for standard output and standard error. The server responds with the process id, then the exit status.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import gc

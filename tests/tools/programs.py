@@ -5,8 +5,6 @@ environment and streams as `python -m pytest ...` or `kcontroller ...` would. Us
 (imports, PYTHONHASHSEED, Python options) or to send signals.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

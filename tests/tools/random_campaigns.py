@@ -4,8 +4,6 @@ A campaign has time scales of its own, up to Kafka's defaults, and faults both s
 clients get a budget of operations, so that a long campaign costs little more than a short one.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterable, Mapping

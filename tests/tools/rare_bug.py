@@ -1,7 +1,5 @@
 """A campaign in which the mutant is found by known seeds, whatever the generator draws."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Writes and loses records of the topic `orders`, and reads the result of `kcluster.check`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

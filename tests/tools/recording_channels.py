@@ -1,7 +1,5 @@
 """A ChannelManager that records the controller's requests instead of sending them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

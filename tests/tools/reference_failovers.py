@@ -4,8 +4,6 @@ The work file shows what each node waited for. Of the harness's records, only th
 The names of the member znodes must contain the session.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Draws a design of the reference service, a bug or none, and a campaign. service_truth.py runs them."""
 
-from __future__ import annotations
-
 import itertools
 import shlex
 from dataclasses import dataclass, field, replace

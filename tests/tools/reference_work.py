@@ -1,7 +1,5 @@
 """Finds harm and measures delays in the work file of the reference service. It uses none of the product's analysis."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Callable

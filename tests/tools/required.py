@@ -2,8 +2,6 @@
 prerequisite.
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import os
 from types import ModuleType

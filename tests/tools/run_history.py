@@ -6,8 +6,6 @@ RUNS needs runs that held and at least one that was violated. Each night has its
 slower on night 15, fails from night 21, and has a flaky seed on the last night.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import random  # noqa: TID251

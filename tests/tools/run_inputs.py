@@ -1,7 +1,5 @@
 """Inputs for tests of finding, reading and packing runs."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Validates JSON documents. `jsonschema.validate` checks the schema on every call, which is nearly all of its time."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """A real ZooKeeper with authentication: mutual TLS (certificates created by openssl) and SASL digest."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path

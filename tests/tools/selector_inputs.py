@@ -4,8 +4,6 @@ It is copied into a project. It needs brokers 0 to 2 without topics, and a selec
 Broker 0 keeps its session, because it is the controller on `sim`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass

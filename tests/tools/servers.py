@@ -1,7 +1,5 @@
 """A supervised server process for tests without an event loop. It dies with the test process, with all its children."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -8,8 +8,6 @@ One process measures coverage of the controller, broker and store. Neither they 
 Needs the `proof` dependency group.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import hashlib

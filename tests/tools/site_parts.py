@@ -5,8 +5,6 @@ A page marks the place of a part with a comment, and tells other readers where t
     <!-- site only: NAME -->
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from functools import partial

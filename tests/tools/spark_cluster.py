@@ -1,7 +1,5 @@
 """A real standalone Spark cluster on loopback: a master and two workers with one core each, started by `spark-class`."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

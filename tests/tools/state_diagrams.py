@@ -3,8 +3,6 @@
 Mermaid would need a script from the network. The colours suit both light and dark pages.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from enum import StrEnum

@@ -6,8 +6,6 @@ clusters never run at once. The simulated tests fill the workers' remaining time
 `-m sessions` selects the rest. These tests use real ZooKeeper sessions and mostly wait, so many workers can share two cores.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Generator
 

@@ -4,8 +4,6 @@ python store_writers.py kill STORE WRITE_ID OUT   commits a staged write in copi
 python store_writers.py race STORE                four writers create STORE at once, and commit and read in turns
 """
 
-from __future__ import annotations
-
 import itertools
 import multiprocessing
 import os

@@ -4,8 +4,6 @@ python -m tests.tools.stored_runs          # stores a run and the description of
 python -m tests.tools.stored_runs 0.5.0    # derives the description of a release's schema from its code in git
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -3,8 +3,6 @@
 After raising the store's format, `python -m tests.tools.stored_stores` writes a sample of the new format.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from pyspark.sql import SparkSession

@@ -1,7 +1,5 @@
 """Builds a report's summary and streamed files from Run objects, without Spark."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Sequence
 from dataclasses import replace

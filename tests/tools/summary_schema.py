@@ -1,7 +1,5 @@
 """Derives summary.schema.json from the report's tables and from the type annotations of their rows."""
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 from collections.abc import Iterable

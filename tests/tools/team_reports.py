@@ -3,8 +3,6 @@
 python -m tests.tools.team_reports FIRST_SEED COUNT [CLONE_DEPTH]
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter, defaultdict

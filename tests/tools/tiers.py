@@ -5,8 +5,6 @@ root runs only those. With a path, `-m`, `-k` or `--last-failed`, pytest selects
 A test that no tier would run fails, with the reason.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 
 import pytest

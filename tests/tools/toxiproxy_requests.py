@@ -4,8 +4,6 @@
 tests/data/toxiproxy_answers.json. KCONTROLLER_TOXIPROXY_SERVER names its binary.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Servers for tests: the embedded toxiproxy, the real one (KCONTROLLER_TOXIPROXY_SERVER: its binary), and an upstream."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Waits for a condition that has no event of its own. Tests poll only through this module (tests/meta/test_waiting.py)."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import subprocess

@@ -1,7 +1,5 @@
 """Runs CPython for Windows under Wine, in a virtual environment with the wheel of this tree."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

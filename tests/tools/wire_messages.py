@@ -1,7 +1,5 @@
 """Generates random wire messages, and uses kafka-python's codec as an independent check of their encoding."""
 
-from __future__ import annotations
-
 import base64
 import re
 import types

@@ -5,8 +5,6 @@ and writes by sessions that were elected in an older epoch. To stay independent,
 product.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """Writes a transaction log in ZooKeeper's format, for testing readers of a growing log."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 from pathlib import Path

@@ -5,8 +5,6 @@ transaction log. It omits times, names session ids by client and number, and giv
 program's root. Deletions by one closeSession are unordered, because the real server uses hash order.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

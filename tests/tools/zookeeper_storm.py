@@ -1,7 +1,5 @@
 """Runs clients of the simulated ZooKeeper under random link faults."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Every fixture whose calls wait has `aio`, and every public member of such an object has the right asynchronous form."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import inspect

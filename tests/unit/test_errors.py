@@ -1,7 +1,5 @@
 """The exit statuses and messages of the project's errors."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -5,8 +5,6 @@ have a module to themselves are also methods of `kcluster`. `requests`, `legacy_
 operations in other ways.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.add_node import AddNode
 from kcontroller_chaos.admin.add_partitions import AddPartitions

@@ -1,7 +1,5 @@
 """The `add_node` admin action, which grows a running cluster by one node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -1,7 +1,5 @@
 """The `add_partitions` admin action, which writes znodes as Kafka's older tools do."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

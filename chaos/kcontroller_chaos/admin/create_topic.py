@@ -1,7 +1,5 @@
 """The `create_topic` admin action, which adds a topic to a running cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

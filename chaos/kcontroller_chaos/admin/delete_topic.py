@@ -1,7 +1,5 @@
 """The `delete_topic` admin action, which asks the controller to delete a topic."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

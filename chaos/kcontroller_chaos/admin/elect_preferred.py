@@ -1,7 +1,5 @@
 """The `elect_preferred` admin action, which writes a znode as Kafka's older tools do."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """The `elect_unclean` admin action, which sends ElectLeaders as Kafka's admin client does."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -1,7 +1,5 @@
 """The `execute_plan` admin action, which executes a reassignment plan in batches (docs/3-reference/campaigns.md)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

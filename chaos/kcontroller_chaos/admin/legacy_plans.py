@@ -1,7 +1,5 @@
 """Admin actions that write and delete request and notification znodes without any check, as older tools and operators do."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial

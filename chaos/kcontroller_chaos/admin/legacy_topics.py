@@ -1,7 +1,5 @@
 """Admin actions that create, extend, configure and delete topics as older tools do with `--zookeeper`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """The `reassign` and `cancel_reassignment` admin actions, which move partitions between brokers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -1,7 +1,5 @@
 """Admin actions that send a request to the controller's broker, as Kafka's admin client does, instead of writing znodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

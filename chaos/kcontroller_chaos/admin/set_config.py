@@ -1,7 +1,5 @@
 """The `set_config` admin action, which writes znodes as Kafka's older tools do."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """What the generator knows about the cluster when it adds an admin action."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence

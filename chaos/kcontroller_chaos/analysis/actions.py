@@ -1,7 +1,5 @@
 """Translates what a test did through `kcluster`, `kc_system` and their `net` into the effects that faults declare."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Finds the choices of selectors from which a violation follows, and names one of them in the violation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.breaches import plugin_label

@@ -1,7 +1,5 @@
 """Decides which of a plugin's recorded breaches of rules are violations, and which only get a note."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from kcontroller_chaos.history.read import Event

@@ -1,7 +1,5 @@
 """What a plugin's author needs to know about a failed call: its traceback, its input and how to repeat it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from typing import Any

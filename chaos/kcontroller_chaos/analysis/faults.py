@@ -4,8 +4,6 @@ Checks take their excuses from these periods, and select them by their effects, 
 workload excuses nothing about the cluster, so `attempts` and its subsets leave it out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The arithmetic of periods of run time, and the deadline of work within them. Times are in microseconds."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

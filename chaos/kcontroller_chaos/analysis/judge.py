@@ -1,7 +1,5 @@
 """Decides whether work was done in time. A rule only says what was due, when, and what that work needs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ therefore keep it from the broker, and a tool that edits or deletes the topic's 
 again, the broker rejects it with INCONSISTENT_TOPIC_ID, as Kafka's brokers do.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Set
 from functools import cached_property, lru_cache

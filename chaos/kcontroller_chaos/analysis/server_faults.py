@@ -1,7 +1,5 @@
 """Which nodes a fault on one server of an ensemble reached. Clients choose their server, so this is down to chance."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import TypedDict
 

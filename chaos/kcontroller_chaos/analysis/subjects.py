@@ -1,7 +1,5 @@
 """What a violation is about, according to its witness."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

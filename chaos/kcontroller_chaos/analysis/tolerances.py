@@ -3,8 +3,6 @@
 The audit keeps its own, because it is independent on purpose. A limit that users can set stands with its parameter.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """A violation with the details from which evaluation/attribution.py finds its causes (see `consequences`)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The topic configs that a broker may be using, from ZooKeeper's transactions (KIP-226)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from operator import itemgetter

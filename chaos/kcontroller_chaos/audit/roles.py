@@ -1,7 +1,5 @@
 """The role that each running broker has accepted for each of its replicas, derived from the history."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The znodes that responses depend on, derived from ZooKeeper's transactions."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The `docker` backend. Histories and logs are local files, as with the `process` backend."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.backends.process import ProcessRun, start_of
 from pytest_kcontroller.cluster.hosts.base import Host
 from pytest_kcontroller.cluster.hosts.docker.host import DockerHost

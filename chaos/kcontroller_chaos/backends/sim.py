@@ -1,7 +1,5 @@
 """The `sim` backend: the same engine, faults and nodes in virtual time, determined by one seed."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

@@ -1,7 +1,5 @@
 """The campaigns that ship with the package. `builtin:smoke` names one wherever a campaign file is expected."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from pytest_kcontroller.errors import UsageError

@@ -1,7 +1,5 @@
 """Rejects the faults on requests that a cluster of Kafka's brokers cannot have, before anything starts."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.campaign.definition import Campaign
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._requests import RequestFault

@@ -1,7 +1,5 @@
 """Draws the triggers of generated faults: crash points, and follow-ups that hit the recovery from an earlier fault."""
 
-from __future__ import annotations
-
 import math
 import random  # noqa: TID251 - the type only; streams come from the runtime
 from dataclasses import replace

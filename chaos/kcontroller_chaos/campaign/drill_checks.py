@@ -1,7 +1,5 @@
 """Checks that a campaign with `[drills]` describes an application, and nothing that the drills decide."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The table `[drills]`, in which a team declares what its application promises, and the `[drill]` of one scenario."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """`Episode`: a few seconds of a generated schedule in which all actions concern one partition or one admin operation."""
 
-from __future__ import annotations
-
 import random  # noqa: TID251 - the type only; streams come from the runtime
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 The rule on modes also applies to a campaign that tests a user's Kafka client.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ docs/4-internals/scheduling.md (How actions are generated) has the rules. Episod
 operation_episodes.py.
 """
 
-from __future__ import annotations
-
 import math
 import random  # noqa: TID251 - the type only; streams come from the runtime
 from collections.abc import Sequence

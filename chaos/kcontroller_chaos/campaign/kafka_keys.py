@@ -3,8 +3,6 @@
 This reads the bare text, because the backend must be known first: it decides some defaults of the campaign.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import lru_cache
 from pathlib import Path

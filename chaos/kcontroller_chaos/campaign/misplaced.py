@@ -1,7 +1,5 @@
 """Finds where a key belongs that a campaign file has in the wrong table, or under its Java name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.admin import ACTIONS

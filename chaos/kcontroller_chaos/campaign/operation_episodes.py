@@ -4,8 +4,6 @@ The obstacle is a node that is down, a hold point before one of the operation's 
 Meanwhile the controller changes, the topic's leader stops, and the operation is cancelled or replaced by another.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.admin import AddPartitions, CancelReassignment, CreateTopic, DeleteTopic, Reassign

@@ -4,8 +4,6 @@ These relations grow with the square of the number of faults, and only a run nee
 use, and planning stays linear.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial

@@ -4,8 +4,6 @@ Many faults occupy their node until its session expires, so at the default pace 
 `lasting_s` never follows the timeout, because longer faults can fail a correct service.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_chaos.campaign.definition import Campaign

@@ -1,7 +1,5 @@
 """Reads the plan file of `execute_plan` into a table, and checks plans against their campaign."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

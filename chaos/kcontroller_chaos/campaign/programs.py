@@ -1,7 +1,5 @@
 """Checks that a campaign with a user's program as its nodes (`[system]`) uses nothing that needs built-in nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -6,8 +6,6 @@ replace a replica, cut the power of several replicas, or replace the controller.
 far enough apart for each leader to get records.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.admin import ElectPreferred, ElectUnclean, Reassign

@@ -1,7 +1,5 @@
 """Rejects broker settings with which Kafka deletes a workload's records, because the checks would report them as lost."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Parses seed lists from campaign files and the command line."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Sequences that do not store their items, so that a large range of seeds costs nothing until a seed runs."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate

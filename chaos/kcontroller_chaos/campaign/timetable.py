@@ -1,7 +1,5 @@
 """The periods that a campaign file plans for its timed actions, from which a run takes their distances and overlaps."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Formats a parsed campaign as TOML. tomllib only reads."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

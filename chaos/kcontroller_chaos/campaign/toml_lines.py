@@ -1,7 +1,5 @@
 """Finds the line of a key in a TOML file, for error messages. tomllib does not report positions."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 docs/3-reference/campaigns.md (Vary the cluster by seed) has the rules for choosing and merging.
 """
 
-from __future__ import annotations
-
 import hashlib
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping

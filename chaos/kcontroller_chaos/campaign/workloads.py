@@ -1,7 +1,5 @@
 """Checks the client workloads and health checks of a campaign file against its topics, admin actions and program."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any

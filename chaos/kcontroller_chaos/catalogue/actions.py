@@ -1,7 +1,5 @@
 """Builds admin actions from the keys of a campaign file."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validates the figures that plugins provide."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Builds znode invariants from the `[[invariants]]` entries of a campaign file, and stores them in run.json."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

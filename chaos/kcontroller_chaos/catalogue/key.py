@@ -6,33 +6,29 @@ msgspec or pydantic (50 and 78 ms of CPU to import, against 2) would replace onl
 suggestions or line numbers, would need models built after plugins load, and would be a dependency of every test suite.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import datetime
 import functools
 import json
 import math
 import re
-import sys
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from types import SimpleNamespace
-from typing import Any, get_type_hints
+from typing import Any
 
 from kcontroller_chaos.history.former import renamed_hint
 from kcontroller_chaos.workloads.workload import KEY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils.suggestions import nearest
 from pytest_kcontroller.utils.text import short_repr
+from pytest_kcontroller.utils.type_hints import is_resolved, type_hints
 
 MAX_NUMBER = 10**9
 """The upper bound of a key that declares none."""
 
-REQUIRED: Any = object()
+REQUIRED: Any = sentinel("REQUIRED")
 """The default of a required key."""
-_UNEVALUATED = object()
+_UNEVALUATED = sentinel("_UNEVALUATED")
 """Stands for an annotation that cannot be evaluated."""
 
 _TYPES: Mapping[str, tuple[type, ...]] = {
@@ -179,23 +175,13 @@ def parameters(declared: type, types: Mapping[Any, str] = PARAMETER_TYPES) -> tu
 
 @functools.cache
 def _types_of(declared: type) -> Mapping[str, Any]:
-    """Returns the type of each field. `get_type_hints` is slow, as it compiles every annotation of all base classes."""
-    simple: dict[object, type] = {"str": str, "int": int, "float": float, "bool": bool}
-    fields = dataclasses.fields(declared)
-    if all(isinstance(field.type, str) and field.type in simple for field in fields):
-        return {field.name: simple[field.type] for field in fields}
-    with suppress(Exception):  # an annotation may name something that only type checkers import
-        return get_type_hints(declared)
-    return {field.name: _field_type(declared, field) for field in fields}
-
-
-def _field_type(declared: type, field: dataclasses.Field[Any]) -> Any:
-    """Returns the field's annotation or, if that cannot be evaluated, the type that its default implies."""
-    annotated = SimpleNamespace(__annotations__={field.name: field.type})
-    for cls in declared.__mro__:
-        with suppress(Exception):
-            return get_type_hints(annotated, vars(sys.modules[cls.__module__]))[field.name]
-    return type(field.default) if type(field.default) in (bool, float) else _UNEVALUATED
+    """Returns each field's annotation or, if that cannot be evaluated, the type that its default implies."""
+    hints = type_hints(declared)
+    types = {}
+    for field in dataclasses.fields(declared):
+        implied = type(field.default) if type(field.default) in (bool, float) else _UNEVALUATED
+        types[field.name] = hints[field.name] if is_resolved(hints[field.name]) else implied
+    return types
 
 
 def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str]) -> Key:

@@ -3,8 +3,6 @@
 To add one, add a row to `LIMITS` and a field to `Thresholds`. `evaluation.limits` compares it with its figure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any

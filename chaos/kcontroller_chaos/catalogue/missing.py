@@ -3,8 +3,6 @@
 A stand-in applies to the same runs as its original, and stops them, because they could hold without it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a campaign must have so that a limit or an invariant has anything to check."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 _ADD_COMMAND = "add a `command` workload"

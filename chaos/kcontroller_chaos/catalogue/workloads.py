@@ -1,7 +1,5 @@
 """The workload kinds in the catalogue: validates the classes of plugins, and builds workloads from a file's keys."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 docs/4-internals/figures.md (Comparisons) defines the conclusions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """A comparison as plain data. Its fields are the keys of comparison.json."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Any, Literal

@@ -4,8 +4,6 @@ A run ends when its cluster is at rest, and a variant's settings can delay that.
 the run's average. So a win must also hold after the shorter run of each pair is extended in its final state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple

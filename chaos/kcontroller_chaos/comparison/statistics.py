@@ -6,8 +6,6 @@ whenever most pairs tie. The permutation test needs only that interchangeable va
 docs/4-internals/figures.md states the test, its error rate and its assumptions.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

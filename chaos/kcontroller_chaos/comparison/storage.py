@@ -1,7 +1,5 @@
 """Writes and reads comparison.json (docs/2-other-uses/comparing.md)."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from dataclasses import asdict, replace

@@ -1,7 +1,5 @@
 """Checks against ZooKeeper what a recording cannot hold, because it differs in every run: epochs, ids and addresses."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator, Mapping, Sequence

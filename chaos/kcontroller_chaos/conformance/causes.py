@@ -3,8 +3,6 @@
 A scope is a partition such as `t0-1`, the path of a topic or of a request's znode, or SETTLING. Either side may be Kafka.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The verdict for one scenario: whether a controller does what a recording shows, or what another controller does."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import tempfile

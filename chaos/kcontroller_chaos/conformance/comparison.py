@@ -5,8 +5,6 @@ differ, the partition has diverged, and must do what the built-in controller doe
 follows from it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 

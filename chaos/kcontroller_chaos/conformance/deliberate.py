@@ -1,7 +1,5 @@
 """The deliberate differences between the controller of Kafka 3.9 and the built-in one. The docs' site shows this table."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import KW_ONLY, dataclass
 

@@ -1,7 +1,5 @@
 """The result of a scenario as text, with both sides of its first difference next to each other."""
 
-from __future__ import annotations
-
 import difflib
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Compares the results of one step in two logs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass
 from enum import StrEnum

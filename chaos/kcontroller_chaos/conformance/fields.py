@@ -1,7 +1,5 @@
 """Which fields of the controller's requests are compared. A field of the wire schemas that is not named here is not."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from pytest_kcontroller.wire.generate.schema import SCHEMAS, MessageSchema, load_schema

@@ -1,7 +1,5 @@
 """Draws a scenario from a seed, with a rough model of the cluster so that most steps have an effect."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from kcontroller_chaos.conformance.recordings import Scenario, Step

@@ -1,7 +1,5 @@
 """Plays a scenario on a cluster with stub brokers, and logs each step's results in the format of a recording."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence

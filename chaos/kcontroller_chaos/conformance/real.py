@@ -1,7 +1,5 @@
 """A scene's cluster with a real ZooKeeper, one process per node, and stub brokers on sockets."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path

@@ -34,8 +34,6 @@ An entry holds the results of a step, once the controller has settled:
 - `restless`: set in the last entry if the controller never settled.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

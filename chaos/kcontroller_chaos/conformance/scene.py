@@ -3,8 +3,6 @@
 A step returns once its action is done. Call `settle` to wait until the cluster has reacted.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from abc import ABC, abstractmethod

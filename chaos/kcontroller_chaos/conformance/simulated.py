@@ -1,7 +1,5 @@
 """A scene's cluster with simulated nodes, ZooKeeper and stub brokers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a log says about its cluster after the steps so far."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Checks the structure of a recording, so that a damaged one is an error and never a verdict."""
 
-from __future__ import annotations
-
 import re
 import reprlib
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The applications in timeline.json: their processes, assignments and lag, and the messages that they mishandled."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import batched

@@ -3,8 +3,6 @@
 analysis/consequences.py has the possible causes of each violation, and the defects that it shows directly.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace

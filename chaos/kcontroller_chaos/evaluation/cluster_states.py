@@ -1,7 +1,5 @@
 """Derives the states that the cluster was in when each fault was injected (docs/3-reference/reports.md, Coverage)."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from operator import attrgetter, itemgetter

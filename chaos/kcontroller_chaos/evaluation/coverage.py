@@ -1,7 +1,5 @@
 """Checks that enough of a run's plan happened. A run that tested nothing gets the verdict `unknown`, not `held`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

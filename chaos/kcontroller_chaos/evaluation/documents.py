@@ -4,8 +4,6 @@ A document that was read from a file holds plain strings in place of `Outcome` m
 Times are microseconds since the start of the run. A `to_us` of None means until the end of the run.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Literal, NotRequired, TypedDict, cast
 

@@ -5,8 +5,6 @@ strategy would blame the strategy for a placement that it rejected, so only *hel
 In any other campaign, the user chose the key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds the faults whose length differs from what the campaign suggests, and so distorts the measured outages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

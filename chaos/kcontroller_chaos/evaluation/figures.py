@@ -1,7 +1,5 @@
 """Lists the figures of a run, and measures those of a Kafka cluster (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

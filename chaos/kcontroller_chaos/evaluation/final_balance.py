@@ -1,7 +1,5 @@
 """Measures the balance that a run leaves behind, from ZooKeeper's log up to `run.ended` (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 See docs/4-internals/verdicts.md (Trouble of the host).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

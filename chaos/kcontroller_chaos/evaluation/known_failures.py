@@ -1,7 +1,5 @@
 """Matches the violations of a run against the campaign's known failures (`[[expected]]`)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds the partition leader elections that repair a failure, each with the transaction that made it necessary."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

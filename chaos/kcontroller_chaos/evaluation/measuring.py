@@ -1,7 +1,5 @@
 """Calls the `measure` functions of figures. A failure leaves one figure unmeasured, and changes no verdict."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from functools import partial

@@ -1,7 +1,5 @@
 """The notes of a verdict on links, clock steps and faults. No verdict depends on them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.faults import applied_faults

@@ -1,7 +1,5 @@
 """Checks `max_longest_outage_s`, and notes the outages that a run could not measure (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from operator import attrgetter
 from typing import Any

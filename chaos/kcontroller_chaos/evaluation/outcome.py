@@ -1,7 +1,5 @@
 """Combines verdicts, and maps them to exit codes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome

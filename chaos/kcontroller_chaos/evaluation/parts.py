@@ -1,7 +1,5 @@
 """Decides each of the five parts of a verdict (docs/4-internals/verdicts.md). outcome.py combines them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from kcontroller_chaos.analysis.clients.applications.exited_consumers import exited_consumer

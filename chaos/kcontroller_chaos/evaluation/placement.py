@@ -3,8 +3,6 @@
 Any client may have written the znodes, so data that the controller could not read is ignored.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Measures how long the `execute_plan` actions of a run took."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminInvoke, AdminOk
 

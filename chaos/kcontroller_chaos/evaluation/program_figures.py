@@ -1,7 +1,5 @@
 """The figures of a user's service: failovers, client writes and respawns (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 

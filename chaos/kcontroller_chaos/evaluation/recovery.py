@@ -3,8 +3,6 @@
 See docs/4-internals/figures.md (Recovery time).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence

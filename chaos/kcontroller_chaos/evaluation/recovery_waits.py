@@ -1,7 +1,5 @@
 """Finds the time in which a recovery waited for a node that was down (docs/4-internals/figures.md, Overlapping faults)."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Lists the requests that nodes rejected, for a run's notes and a failed test's output."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import NodeRefusedRequest
 from pytest_kcontroller.utils.wording import pluralize

@@ -1,7 +1,5 @@
 """Counts the requests that the chosen assignment strategy rejected."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Lists the exits after which `respawn = true` restarted a node or a client, and the faults that can explain them."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Measures the two kinds of run: a Kafka cluster, and a user's program (`[system]`)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Describes which nodes the faults on ZooKeeper's servers reached."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.server_faults import ServerReach

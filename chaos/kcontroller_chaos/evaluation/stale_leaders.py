@@ -1,7 +1,5 @@
 """Notes the replaced leaders that clients could still reach. A real client can stay with one for longer than ours."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from kcontroller_chaos.analysis.facts.replay import facts_of

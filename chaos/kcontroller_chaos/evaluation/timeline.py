@@ -6,8 +6,6 @@ The timeline is only displayed; invariants read the history itself. It keeps bot
 because they disagree about a zombie controller. An incomplete history gives a partial timeline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

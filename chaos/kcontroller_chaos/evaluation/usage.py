@@ -3,8 +3,6 @@
 The rule reads only run.json and verdicts.json, so a report can apply it to all shards together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypedDict

@@ -8,8 +8,6 @@ If there are too many, the nearest events of the affected partition come first. 
 then by whether they concern an affected node, then by their distance in time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Counts the work that a run completed, so that `compare` can tell whether two runs did the same."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The base class of the faults that only a workload can have. runner/application_faults.py has their steps."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar

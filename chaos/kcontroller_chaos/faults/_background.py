@@ -1,7 +1,5 @@
 """The background task of a fault that acts repeatedly. `inject` starts it and `heal` stops it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from typing import Any

@@ -1,7 +1,5 @@
 """Base class for faults that take a broker's last log directory. The broker detects the failure itself and halts."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass

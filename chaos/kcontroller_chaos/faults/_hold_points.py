@@ -1,7 +1,5 @@
 """Shared code of faults that block a built-in node's tasks at a named place in its code (runtime/holds.py)."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The steps of `lagging_follower`, on the simulator and on a real ensemble."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import NamedTuple

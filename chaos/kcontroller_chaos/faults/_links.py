@@ -4,8 +4,6 @@ A probe is an ApiVersions request sent over the link, so it has no side effects 
 node at the far end responds or, for a user's program, the relay in front of it (peer_relay.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final

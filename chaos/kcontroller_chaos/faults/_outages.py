@@ -1,7 +1,5 @@
 """Tells when a fault had ZooKeeper down. No session ends during that time, and each timeout starts anew after it."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.effects import ZooKeeperDown, ZooKeeperIsolation
 from kcontroller_chaos.feed import Feed
 from pytest_kcontroller.model.history import FaultApplied, FaultAsked, FaultHealed, FaultNotHealed, FaultSkipped

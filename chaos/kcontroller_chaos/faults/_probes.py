@@ -4,8 +4,6 @@ Probes of a node send ApiVersions requests, padded through the client id. Probes
 or a connect request with a zxid from the future, which ZooKeeper rejects without a session or a response.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Helpers for faults that stop a process: wait for its exit, restart it, and wait for its next session."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from typing import Any

@@ -4,8 +4,6 @@ A broker reacts in a known way, which is part of the evidence. A user's program 
 it the time to do so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from contextlib import suppress
 

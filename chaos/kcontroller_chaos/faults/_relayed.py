@@ -3,8 +3,6 @@
 Evidence: the relay records each request that it hits.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Recognises a plugin's fault that has the name or a base class of a built-in fault, but not its behaviour."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Shared code of the faults on requests. On Kafka's brokers, the client relay applies them instead of a node."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass

@@ -3,8 +3,6 @@
 Nodes are arranged in a ring that starts at the target, so the seed that picks the target also picks the groups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 Split = list[tuple[int, int]]

@@ -1,7 +1,5 @@
 """The faults that can hit a node in its shutdown."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._hold_points import HoldPointFault
 from kcontroller_chaos.faults._processes import SignalFault

@@ -3,8 +3,6 @@
 Each kind defines its toxic and the probe that detects it. The modes select the links.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from dataclasses import dataclass
 from typing import ClassVar

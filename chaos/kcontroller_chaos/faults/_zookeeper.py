@@ -3,8 +3,6 @@
 The evidence is the process state and the response to `srvr`. A `server-of:` target is resolved with `cons`.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Evidence: the process died of the signal, and the successor of a broker got a session before the old one expired.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos import effects

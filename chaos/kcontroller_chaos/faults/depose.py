@@ -3,8 +3,6 @@
 Evidence: another session deleted the znode while the controller's session was alive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

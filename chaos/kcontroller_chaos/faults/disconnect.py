@@ -4,8 +4,6 @@ Evidence: the container has only a loopback interface. If the fault outlasts 1.5
 must also expire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Evidence: as for `log_dir_failure`. The `process` backend lacks this fault, because mounting a disk needs root.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.faults._halting import HaltingFault
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.cluster.capabilities import SIZED_DISKS

@@ -3,8 +3,6 @@
 Evidence: as for `kill`, and the directory is empty.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos import effects

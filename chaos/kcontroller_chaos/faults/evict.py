@@ -3,8 +3,6 @@
 Evidence: the coordinator confirms that it has removed a member.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults._applications import ApplicationFault

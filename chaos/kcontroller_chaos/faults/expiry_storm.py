@@ -3,8 +3,6 @@
 Evidence: ZooKeeper's log shows the original session closed by a client, and for a broker also a later one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Evidence: probes fail, succeed and fail again.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass

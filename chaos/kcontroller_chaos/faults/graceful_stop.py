@@ -4,8 +4,6 @@ Evidence: the process exited. A broker must exit with status 0 and close its ses
 is killed, and the fault is not observed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

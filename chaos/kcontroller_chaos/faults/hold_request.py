@@ -3,8 +3,6 @@
 Evidence: the node or the relay records a waiting request.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self

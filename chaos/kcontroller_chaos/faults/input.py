@@ -3,8 +3,6 @@
 Evidence: the brokers have acknowledged them.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter

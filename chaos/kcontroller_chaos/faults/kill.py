@@ -4,8 +4,6 @@ Evidence: the process died of the signal, and a broker's session expired. Observ
 takes about one session timeout.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Evidence: in ZooKeeper's log, the new session starts before the old one ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -3,8 +3,6 @@
 Evidence: the exit status and the expired session, or a znode under `/log_dir_event_notification`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

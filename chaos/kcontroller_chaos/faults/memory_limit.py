@@ -3,8 +3,6 @@
 Evidence: the kernel reports the limit and usage, or the node was killed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Evidence: the process is stopped. If the fault outlasts 1.5 session timeouts, a broker's session must also expire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos import effects

@@ -4,8 +4,6 @@ Evidence: as for `kill`, and a file has changed length or is missing, unless all
 lists those that lost records.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import ClassVar

@@ -4,8 +4,6 @@ Evidence: a built-in node reports reconnecting in the same session, or the conne
 Between nodes, for clients, and for a node without a connection, an open probe connection on each link breaks.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import closing

@@ -3,8 +3,6 @@
 Evidence: as for `graceful_stop`, and the new process of a broker has a session.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Sequence

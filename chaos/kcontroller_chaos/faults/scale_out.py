@@ -3,8 +3,6 @@
 Evidence: the copy is ready and, if the workload has a consumer group, a new member has got its assignment.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults._applications import ApplicationFault

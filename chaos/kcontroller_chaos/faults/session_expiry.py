@@ -3,8 +3,6 @@
 Evidence: ZooKeeper's log shows that the session expired (`natural`) or that a client closed it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Evidence: ZooKeeper resumed or granted a broker's session on a new connection tw
 original session survived. For your own service, a probe gets no response.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

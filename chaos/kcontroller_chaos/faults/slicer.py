@@ -4,8 +4,6 @@ Evidence: a probe takes as long as its pauses. The pauses in 10,000 bytes must t
 rejected. For example, 1000-byte pieces have nine pauses and need `delay_us = 11112`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import ceil

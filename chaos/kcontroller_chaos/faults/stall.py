@@ -3,8 +3,6 @@
 Evidence: the node records a waiting event or request.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter

@@ -4,8 +4,6 @@ Evidence: an idle probe connection is closed after `timeout_ms`. In mode `zookee
 may close the probe itself after 10 s.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -3,8 +3,6 @@
 Evidence: probes get no response, yet a broker's session outlives twice its timeout.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Evidence: the server runs but has stopped serving, and the other two serve under a leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -1,7 +1,5 @@
 """The `zookeeper_kill_leader` fault, which kills the leader of the ZooKeeper ensemble."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos import effects

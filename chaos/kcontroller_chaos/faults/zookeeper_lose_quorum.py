@@ -1,7 +1,5 @@
 """The `zookeeper_lose_quorum` fault, which kills a majority of the ZooKeeper ensemble."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos import effects

@@ -1,7 +1,5 @@
 """The `zookeeper_pause` fault, which suspends ZooKeeper servers with SIGSTOP."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.faults._zookeeper import RoleFault, modes, servers_of
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZooKeepers

@@ -1,7 +1,5 @@
 """The `zookeeper_restart` fault, which kills ZooKeeper servers and starts them again."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.faults._zookeeper import RoleFault, all_exited, modes
 from kcontroller_chaos.injection import Evidence, Injection
 

@@ -1,7 +1,5 @@
 """The `zookeeper_wipe` fault, which restarts ZooKeeper with empty data directories."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """`plan.batch` of run.json. A report computes it again to find the flags of stored runs, so it must not change."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Mapping, Sequence

@@ -7,8 +7,6 @@ ZooKeeper stamps a transaction when the leader proposes it. If the commit comes 
 `zk.commit-delayed`, and the transaction gets the time of the last poll before its commit. No client saw it earlier.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

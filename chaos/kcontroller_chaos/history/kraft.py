@@ -5,8 +5,6 @@ restated whenever it is read. The zxids are the batch's offsets, dealt out in or
 fence after the elections that it causes.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path

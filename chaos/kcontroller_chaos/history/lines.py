@@ -1,7 +1,5 @@
 """Reads one file of a history into valid events of the current format."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

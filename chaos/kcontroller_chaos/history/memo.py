@@ -4,8 +4,6 @@ Work is reused only after a comparison of its input with today's. A late or chan
 cannot change a result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, NamedTuple, TypeVar, cast
 from weakref import WeakKeyDictionary

@@ -48,8 +48,6 @@ that, and otherwise `unknown`. A half-written last line is ignored.
 The record invariants ignore any other `f`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

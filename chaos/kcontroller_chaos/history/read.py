@@ -1,7 +1,5 @@
 """Reads the history of a run from its files. Invariants order events by zxid or `seq`; times are for display."""
 
-from __future__ import annotations
-
 import pickle
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace

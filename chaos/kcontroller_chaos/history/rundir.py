@@ -28,8 +28,6 @@ These keys of run.json (docs/4-internals/formats.md) need an explanation:
 - `start`: the origin of run times, as wall-clock and monotonic nanoseconds.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

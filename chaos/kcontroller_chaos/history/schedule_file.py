@@ -1,7 +1,5 @@
 """Reads the lines of a run's schedule.jsonl, which users may edit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Shard summaries: gzipped JSON lines that stand for the directories of passing runs (docs/4-internals/formats.md)."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

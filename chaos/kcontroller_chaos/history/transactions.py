@@ -5,8 +5,6 @@ of `{type, path, data, version, ephemeral}`. `data` is a string if it is UTF-8, 
 has `ops` of type `error` without paths: `code` is -103 for a failed epoch check and -2 for the other operations.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Any

@@ -1,7 +1,5 @@
 """Converts each of ZooKeeper's transactions once, however often a growing log is imported."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from kcontroller_chaos.history.transactions import txn_event

@@ -3,13 +3,11 @@
 Unknown kinds and extra fields pass: plugins may record their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache
 from types import NoneType
-from typing import Any, get_type_hints
+from typing import Any
 
 from kcontroller_chaos.effects import decode_effect
 from kcontroller_chaos.history.transactions import ZkTxn
@@ -32,6 +30,7 @@ from pytest_kcontroller.utils.shapes import (
     record,
     shape_of,
 )
+from pytest_kcontroller.utils.type_hints import type_hints
 
 
 def event_problem(value: Any) -> str | None:
@@ -113,7 +112,7 @@ def _event_shape(kind_name: str) -> Shape:
     kind = declared(kind_name)
     fields = {"writer": STRING, "seq": INTEGER, "t_us": INTEGER, "kind": STRING}
     if kind is not None:
-        hints = get_type_hints(kind)
+        hints = type_hints(kind)
         fields |= {
             name: shape_of(hints[name]) for name in field_names(kind) if name != TOPICS or not issubclass(kind, Batch)
         }

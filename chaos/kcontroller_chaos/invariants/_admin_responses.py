@@ -1,7 +1,5 @@
 """Compares the responses that the `admin_client` workload received with those that it expected."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.tolerances import EARLY_TIMEOUT_SHARE

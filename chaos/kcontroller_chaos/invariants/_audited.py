@@ -1,7 +1,5 @@
 """The base class of the invariants that read the findings of an auditor (kcontroller_chaos/audit)."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

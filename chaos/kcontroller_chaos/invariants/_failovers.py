@@ -1,7 +1,5 @@
 """The errors with which controllers failed their failover."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import ControllerResigned
 

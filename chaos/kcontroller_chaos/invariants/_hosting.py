@@ -1,7 +1,5 @@
 """The replicas that nodes host at the end of a run, according to their recorded roles and deletions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from itertools import chain

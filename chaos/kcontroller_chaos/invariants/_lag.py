@@ -1,7 +1,5 @@
 """Finds the spans in which a broker's view of something differed from ZooKeeper's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from operator import itemgetter
 from typing import Any

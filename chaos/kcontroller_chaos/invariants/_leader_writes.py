@@ -1,7 +1,5 @@
 """Finds the state writes of partition leaders, which change the ISR in ZooKeeper themselves before Kafka 2.7 (KIP-497)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from kcontroller_chaos.analysis.facts.changes import Change, RegistrationChange, StateChange

@@ -1,7 +1,5 @@
 """The base class of the invariants about partition leaders, which applies the excuses of `audit/leader/report.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth, health

@@ -1,7 +1,5 @@
 """Counts and judges the calls of the selectors and the strategy that the user chose instead of the defaults."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The base classes of the built-in invariants that need the events of a run with `timed_invariants`."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Looks for each acknowledged value in its partition's final log. A loss with an a
 violation. The witness has the value, its offset, and the broker, leader epoch and time of the acknowledgement.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

@@ -4,8 +4,6 @@ A leader appends with its own epoch. A follower appends only what its present le
 its log, and stops fetching when its role ends.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

@@ -3,8 +3,6 @@
 Any other error of a `command` ends the run with the verdict environment. Only runs with a `command` list this invariant.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.applications.activity import FIRST_SCHEMA, activities
 from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import consumer_verdicts, further_findings
 from kcontroller_chaos.analysis.clients.records.commands import applications, missing_feature

@@ -5,8 +5,6 @@ Metadata and DescribeCluster must return what the broker was last sent. After an
 response, they are not checked until a later controller has sent that broker all partitions.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

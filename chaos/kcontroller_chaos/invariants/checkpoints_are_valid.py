@@ -4,8 +4,6 @@ That value starts at the last checkpoint, follows the leader's, and never exceed
 soon as records that it covers are removed.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

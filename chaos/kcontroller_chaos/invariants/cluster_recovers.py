@@ -14,8 +14,6 @@ A deletion or reassignment may wait for a broker that is not registered. A parti
 stay offline, and a replica in a failed log directory may stay out of its ISR.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ progress, its group's session timeout and `catch_up_s`. A consumer that is still
 `consume` steps, commits show a stall but no loss. Only runs with such a consumer list this invariant.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import combine, consumer_verdicts
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

@@ -3,8 +3,6 @@
 Detects a cluster that stays without a controller until some node restarts, and a failover that hangs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.facts.periods import Tenure

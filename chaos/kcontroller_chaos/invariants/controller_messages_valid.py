@@ -4,8 +4,6 @@ Checks every LeaderAndIsr, AlterPartition, ControlledShutdown and ElectLeaders o
 and an error needs its cause. InitProducerId must never return an id twice.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

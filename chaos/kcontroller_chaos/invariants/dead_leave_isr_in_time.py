@@ -3,8 +3,6 @@
 A dead member of an ISR blocks every produce request with `acks=all`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from functools import partial

@@ -6,8 +6,6 @@ Each broker gets two requests: stop the replica, then delete it. A controller th
 leaves the replica behind if the second request is lost.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.typed import ReplicasDeletedLine, TopicDeletionCompleteLine

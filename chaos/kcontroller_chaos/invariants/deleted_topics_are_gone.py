@@ -8,8 +8,6 @@ is down. As in Kafka, a replica that a reassignment removed without its broker's
 config, if the controller was replaced after it had deleted the topic znode, and a client removed the marker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from kcontroller_chaos.analysis.facts.changes import MarkerChange

@@ -3,8 +3,6 @@
 A replaced controller that stays active keeps sending requests and answering brokers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth

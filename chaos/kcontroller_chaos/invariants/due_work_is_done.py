@@ -4,8 +4,6 @@ That covers new partitions, the ISR, deletions, reassignments, preferred and unc
 notifications, failed log directories, controlled shutdowns and the operations of clients.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth

@@ -3,8 +3,6 @@
 If the epoch decreased, fenced controllers could write again.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant

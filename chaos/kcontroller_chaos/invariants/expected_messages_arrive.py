@@ -5,8 +5,6 @@ also forbid duplicates, another order and stale final values, by the rules of `k
 list this invariant.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from kcontroller_chaos.checking import SAFETY, Verdict

@@ -4,8 +4,6 @@ A broker with several log directories must reject the replicas of a failed one u
 elsewhere would be empty.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant

@@ -3,8 +3,6 @@
 A changed config applies from the first append after the broker could read it. A pause extends `flush.ms`.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

@@ -4,8 +4,6 @@ It sends the next request within 100 ms, and after an error waits for `replica.f
 the follower is paused or its leader is unreachable.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

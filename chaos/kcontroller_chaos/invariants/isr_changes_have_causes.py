@@ -3,8 +3,6 @@
 It requests an addition only for a live follower that has reached the high watermark and the start of the leader epoch.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.audit.leader.report import ISR
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._leaders import LeaderInvariant

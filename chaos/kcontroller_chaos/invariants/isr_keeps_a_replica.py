@@ -5,8 +5,6 @@ Cancelling or replacing a reassignment drops its added replicas at once. If only
 get a leader without data loss.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from kcontroller_chaos.analysis.facts.changes import Change, StateChange, TopicChange

@@ -3,8 +3,6 @@
 That member alone is known to have every record.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import SAFETY, Verdict

@@ -3,8 +3,6 @@
 A storage error needs a disk fault on that node.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.audit.leader.report import ERRORS
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._leaders import LeaderInvariant

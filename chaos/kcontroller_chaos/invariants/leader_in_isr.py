@@ -8,8 +8,6 @@ differs between Kafka's releases. The rules for lost records (docs/2-other-uses/
 election was allowed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.clients.records.settings import Settings

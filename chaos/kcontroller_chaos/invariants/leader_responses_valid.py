@@ -3,8 +3,6 @@
 That covers Produce, Fetch, ListOffsets, OffsetForLeaderEpoch and the high watermark.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.audit.leader.report import RESPONSES
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._leaders import LeaderInvariant

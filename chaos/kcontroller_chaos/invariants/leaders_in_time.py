@@ -4,8 +4,6 @@ A replica may lead if it is in sync, if the partition is new, or if the topic al
 that a chosen selector declined is waived, until the next failover or the next registration of that replica's broker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from copy import deepcopy
 from functools import partial

@@ -3,8 +3,6 @@
 Within a bound, it also requests and retries due ISR changes, and notifies followers that do not fetch.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.audit.leader.report import IN_TIME
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.invariants._leaders import LeaderInvariant

@@ -5,8 +5,6 @@ partition's leader, leader epoch, ISR and version. With `controllers`, it reads 
 response, which has the replicas instead of the version.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History

@@ -4,8 +4,6 @@ Compares the controller, the live brokers, and each partition's leader, leader e
 (`broker.metadata`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

@@ -4,8 +4,6 @@ Each response must start at the requested offset and have no gap. A consumer may
 last record that it read has an allowed cause of loss. The witness names the `operation` in `operations.jsonl`.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

@@ -4,8 +4,6 @@ The built-in producer without idempotence resends only what was certainly not wr
 fault. A plugin's producer may record `resends`; otherwise its duplicates are only counted, as `duplicates` in `records`.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

@@ -8,8 +8,6 @@ ZooKeeper, the network, the disk or a corrupt znode do not count. The verdict na
 `sim`, the node's log has the traceback.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.tolerances import EXCEPTION_EFFECT_US
 from kcontroller_chaos.analysis.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict, node_of

@@ -4,8 +4,6 @@ A loop is a step that never returns, or a task, request or ZooKeeper operation t
 more often than faults and clients explain. See Livelocks in docs/4-internals/invariants.md.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.violations import Violation

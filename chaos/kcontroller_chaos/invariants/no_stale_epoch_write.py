@@ -8,8 +8,6 @@ A replaced controller's session may be alive, so only the check of /controller_e
 witness is the transaction.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import (

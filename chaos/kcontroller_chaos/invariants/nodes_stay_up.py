@@ -7,8 +7,6 @@ A node may halt when its last log directory fails, if it records `broker.log-dir
 record nothing, so the fault itself checks that they did not halt earlier.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.health.exits import exit_cause, is_builtin, terminating_faults

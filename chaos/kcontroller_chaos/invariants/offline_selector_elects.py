@@ -8,8 +8,6 @@ A selector that declines on purpose, for example below a minimum ISR size, also 
 in a campaign, add an `[[expected]]` entry with `invariant = "offline-selector-elects"`.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.choices import declines
 from kcontroller_chaos.analysis.failed_calls import call_witness
 from kcontroller_chaos.analysis.violations import Violation, first_of

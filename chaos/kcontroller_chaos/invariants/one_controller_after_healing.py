@@ -3,8 +3,6 @@
 Detects two active controllers, or a `/controller` that names an inactive node.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_chaos.analysis.intervals import FOREVER

@@ -4,8 +4,6 @@ Compares each read and each acknowledged offset with the final log. Without a fi
 other. A record that a consumer has read is committed, so `acks-below-all` does not excuse its loss.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

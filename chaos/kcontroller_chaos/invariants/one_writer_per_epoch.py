@@ -4,8 +4,6 @@ A state znode stores the epoch of the controller that last wrote it. With AlterP
 write it. Before Kafka 2.7, a partition's leader writes ISR changes, which are not checked.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.facts.changes import EpochChange, StateChange
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.violations import first_of

@@ -8,8 +8,6 @@ prints only `produce` and `consume` steps, and either prints an `invoke` for eac
 consumes the topic. A health check may have written any such value that does not start with a workload's id.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

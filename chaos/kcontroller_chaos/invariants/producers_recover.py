@@ -9,8 +9,6 @@ its records instead. Without `expect`, it is unknown if all its sends after the 
 `command` list this invariant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -7,8 +7,6 @@ low. On the `kafka` backend, such a record is a violation only if that broker's 
 does not cover it. Otherwise the record is listed as not checked.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History

@@ -3,8 +3,6 @@
 Checked with the timed invariants, because it needs the settings that they record.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.facts.periods import RequestPeriod
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.health.cluster import health

@@ -3,8 +3,6 @@
 The time counts from when ZooKeeper removes the previous registration, or from the node's start.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.health.cluster import ClusterHealth

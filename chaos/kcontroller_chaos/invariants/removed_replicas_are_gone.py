@@ -6,8 +6,6 @@ At the end, no broker has the log of a replica whose deletion it has confirmed.
 A broker may reject the request if it has already reported the replica's log directory as failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from itertools import chain

@@ -8,8 +8,6 @@ A leader that loses data during a controller failover may keep its leader epoch.
 keep their old records. The run counts such differences in `diverged_by_cause`, and the verdict is "never exercised".
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History

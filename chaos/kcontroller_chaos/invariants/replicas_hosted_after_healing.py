@@ -10,8 +10,6 @@ again, unless the fault affected only clients.
 Detects a broker whose restart went unnoticed, or that obeyed a delayed request (KAFKA-9539).
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.leftovers import leftovers
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict

@@ -3,8 +3,6 @@
 Detects a LeaderAndIsr request that was lost or ignored, even if a later one repairs the replica.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from copy import deepcopy
 

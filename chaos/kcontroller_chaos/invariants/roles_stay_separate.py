@@ -3,8 +3,6 @@
 Kafka may assign a new topic to a controller, which must be replaced before the partition's first state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.facts.changes import ControllerChange, StateChange, TopicChange

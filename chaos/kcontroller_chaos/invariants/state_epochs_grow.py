@@ -5,8 +5,6 @@ Brokers order requests by leader epoch alone, so two leaders must not share one.
 controller epoch that no election has written yet.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.violations import first_of
 from kcontroller_chaos.checking import SAFETY, Verdict

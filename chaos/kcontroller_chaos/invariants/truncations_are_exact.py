@@ -4,8 +4,6 @@ A follower truncates exactly the records that its present leader lacks. Recovery
 deleted for a StopReplica or a new topic id.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import SAFETY
 from kcontroller_chaos.invariants._audited import AuditedInvariant
 

@@ -4,8 +4,6 @@ Records are found by their labels, so lines may be joined, or wrapped between wo
 it is part of a record, named in a note if it shares a line with one, and otherwise skipped as a prompt or log message.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parses the metadata that `kcat -L` prints, as text or, with `-J`, as JSON. It has no configs and no racks."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

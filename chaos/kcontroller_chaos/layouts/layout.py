@@ -3,8 +3,6 @@
 docs/3-reference/campaigns.md (Layout files) lists what is reproduced, and what is an error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Selects the topic configs of a layout that a run applies, and names the others."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.layouts.layout import Layout
 from pytest_kcontroller.model.kafka_names import KAFKA_4_TOPIC_NAMES
 from pytest_kcontroller.model.topic_config import NO_EFFECT, TOPIC_KEYS, find_invalid_in_any_release

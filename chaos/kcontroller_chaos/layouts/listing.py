@@ -1,7 +1,5 @@
 """What the readers of layout and plan files share: the cleaned text, and the partitions that it lists."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 

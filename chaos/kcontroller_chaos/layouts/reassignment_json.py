@@ -1,7 +1,5 @@
 """Parses Kafka's reassignment JSON, with any text around it, as in the output of `kafka-reassign-partitions.sh`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

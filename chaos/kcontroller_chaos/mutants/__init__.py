@@ -3,8 +3,6 @@
 A node loads this package only when its settings name a mutant.
 """
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 

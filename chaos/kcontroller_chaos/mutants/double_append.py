@@ -1,7 +1,5 @@
 """A leader that appends some batches twice, although their producer sent them once."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.log import Appended, Log
 from pytest_kcontroller.seams import Mutant, original, unchanged
 

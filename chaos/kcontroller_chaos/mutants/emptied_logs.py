@@ -1,7 +1,5 @@
 """A broker whose log recovery discards intact records."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.log.segment import Segment
 from pytest_kcontroller.seams import Mutant, original, unchanged
 

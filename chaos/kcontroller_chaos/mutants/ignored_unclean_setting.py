@@ -1,7 +1,5 @@
 """A controller that holds unclean elections although the config forbids them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pytest_kcontroller.controller.configs import Configs

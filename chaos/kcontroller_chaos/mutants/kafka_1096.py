@@ -1,7 +1,5 @@
 """KAFKA-1096: a deposed controller adopts its successor's epoch (before Kafka 0.8.2)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.seams import Mutant, unchanged
 from pytest_kcontroller.zookeeper.store import Fence, Store

@@ -1,7 +1,5 @@
 """KAFKA-1188: only the leader is notified when a follower leaves the ISR (before Kafka 0.8.2)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.seams import Mutant, original, unchanged
 

@@ -3,8 +3,6 @@
 It was reported after restarts of the ZooKeeper leader, and needs a successful election whose response is lost.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 from pytest_kcontroller.zookeeper.session import Node
 

@@ -4,8 +4,6 @@ The replica was never in sync, so it is removed without a new leader epoch, and 
 stale.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
 SEAM = "broker.is-outdated-stop"

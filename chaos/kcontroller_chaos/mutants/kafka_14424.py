@@ -1,7 +1,5 @@
 """KAFKA-14424: a reassignment is cancelled although only its new replicas could lead. Kafka 3.9 still has this bug."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition
 from pytest_kcontroller.seams import Mutant, original, unchanged

@@ -4,8 +4,6 @@ The session belongs to a killed process, or to a registration whose response was
 not wait for that, so the broker fails to start or runs unregistered.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
 SEAM = "broker.waits-for-registration"

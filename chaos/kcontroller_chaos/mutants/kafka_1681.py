@@ -1,7 +1,5 @@
 """KAFKA-1681: a new controller does not resume topic deletions (before Kafka 0.9)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.seams import Mutant, unchanged
 

@@ -1,7 +1,5 @@
 """KAFKA-2300: after one request batch fails halfway, all later batches fail too (before Kafka 0.9)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from pytest_kcontroller.controller.controller import Controller

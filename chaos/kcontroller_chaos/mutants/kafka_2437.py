@@ -1,7 +1,5 @@
 """KAFKA-2437: a controller stays active after it finds another broker in /controller (before Kafka 0.9)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.seams import Mutant, unchanged
 

@@ -3,8 +3,6 @@
 Each expiry queued its own callback, and all of them ran in the final session.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary
 

@@ -1,7 +1,5 @@
 """KAFKA-4443: a new controller announces leaders before live brokers (before Kafka 0.10.2; also KAFKA-3042)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.seams import Mutant
 

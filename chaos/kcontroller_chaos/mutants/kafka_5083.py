@@ -1,7 +1,5 @@
 """KAFKA-5083: the last in-sync replica leaves the ISR when it dies (before Kafka 1.1; also KAFKA-708)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
 SEAM = "controller.isr-without"

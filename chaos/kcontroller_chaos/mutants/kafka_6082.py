@@ -4,8 +4,6 @@ This includes the deletion of /controller on resignation. That write has no sepa
 only through a lost session or epoch.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.seams import Mutant
 from pytest_kcontroller.zookeeper.session import ANY_VERSION, WriteOp

@@ -1,7 +1,5 @@
 """KAFKA-6082 for the deletion of topic znodes only. All other writes stay fenced."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.mutants.kafka_6082 import any_epoch
 from pytest_kcontroller.seams import Mutant
 

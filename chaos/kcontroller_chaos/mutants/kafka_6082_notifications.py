@@ -1,7 +1,5 @@
 """KAFKA-6082 for the removal of notifications and admin requests only. All other writes stay fenced."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.mutants.kafka_6082 import any_epoch
 from pytest_kcontroller.seams import Mutant
 

@@ -1,7 +1,5 @@
 """KAFKA-6082 for partition state writes only. All other writes stay fenced."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.seams import Mutant
 from pytest_kcontroller.zookeeper.session import ANY_VERSION

@@ -1,7 +1,5 @@
 """KAFKA-6361: after two fast leader changes, a follower keeps records that its leader never had (before KIP-279)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.log import Log
 from pytest_kcontroller.seams import Mutant, original, unchanged
 

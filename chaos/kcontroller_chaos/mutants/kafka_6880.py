@@ -1,7 +1,5 @@
 """KAFKA-6880: a leader serves a follower that has missed leader changes, and so has not truncated (before KIP-320)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 from pytest_kcontroller.wire.errors import ErrorCode
 

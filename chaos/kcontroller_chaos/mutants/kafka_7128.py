@@ -1,7 +1,5 @@
 """KAFKA-7128: a follower joins the ISR at a new leader's stale high watermark, without all committed records."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
 SEAM = "broker.may-join-isr"

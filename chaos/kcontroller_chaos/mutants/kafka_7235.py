@@ -1,7 +1,5 @@
 """KAFKA-7235: the controller compares brokers by id only, and so misses a fast restart (before Kafka 2.2)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pytest_kcontroller.model.cluster import Broker

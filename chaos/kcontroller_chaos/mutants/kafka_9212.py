@@ -1,7 +1,5 @@
 """KAFKA-9212: during a reassignment, UpdateMetadata carries the previous leader epoch (Kafka 2.4.0)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.seams import Mutant

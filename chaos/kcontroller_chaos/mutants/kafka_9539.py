@@ -3,8 +3,6 @@
 No fault triggers it: the controller has one request in flight per broker, and brokers reject earlier controllers.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 
 SEAM = "broker.is-outdated-stop"

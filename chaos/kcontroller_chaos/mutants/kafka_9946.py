@@ -1,7 +1,5 @@
 """KAFKA-9946: every StopReplica response counts as a deletion (before Kafka 2.6)."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, unchanged
 
 SEAM = "controller.counts-as-deleted"

@@ -1,7 +1,5 @@
 """A leader that stops all replication after the partition's first leader epoch."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.seams import Mutant, original, unchanged
 from pytest_kcontroller.wire.errors import ErrorCode
 

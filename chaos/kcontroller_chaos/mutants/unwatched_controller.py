@@ -5,8 +5,6 @@ znode and resigns, but does not run for election. Observed with 3.9.1: /controll
 and there was no controller for a minute, until other brokers started.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.seams import Mutant
 

@@ -5,8 +5,6 @@ one. A required fault then waits for the faults that the campaign puts before it
 fault, up to a timeout. A fault whose trigger `interrupts` does not wait for a node's recovery (interruption.py).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

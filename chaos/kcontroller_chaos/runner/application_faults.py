@@ -1,7 +1,5 @@
 """The steps of `input`, `evict` and `scale_out`, which only a workload can have."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Applies a run's `--selector` and `--assignment` to the choices of its campaign file."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from kcontroller_chaos.campaign.file import Campaign

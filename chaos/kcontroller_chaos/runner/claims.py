@@ -1,7 +1,5 @@
 """Tracks the resources that active faults hold exclusively. Two faults on one resource could hide each other's effect."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Waits for a campaign's consumers: before the faults, before each restart, and at the end."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 

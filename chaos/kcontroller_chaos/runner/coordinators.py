@@ -1,7 +1,5 @@
 """Finds the broker that the target `coordinator-of:GROUP` names."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 
 from pytest_kcontroller.cluster.contract import Cluster

@@ -1,7 +1,5 @@
 """The wait at the end of a run, or before a test's check, for the invariants that more time can decide."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.faults import fault_periods

@@ -4,8 +4,6 @@ The earlier fault is still observed: if it ends the process, the exit becomes it
 process too, the later fault takes the node over, and its healing starts the node again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

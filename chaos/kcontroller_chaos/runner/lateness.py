@@ -4,8 +4,6 @@ What the file puts after that fault waits for its end, and then keeps its distan
 moved action lasts that much longer. See Late faults in docs/4-internals/scheduling.md.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Iterable, Mapping

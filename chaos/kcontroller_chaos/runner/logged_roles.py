@@ -1,7 +1,5 @@
 """Reads the controller and the leaders from ZooKeeper's log, for the target of a fault that starts while it is down."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.feed import Event, Feed

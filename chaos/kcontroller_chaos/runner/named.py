@@ -1,7 +1,5 @@
 """Lists the plugins, invariants and limits that the user named for a run. `evaluation.usage` checks their use."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Extends a run's time limit for what it waits for: its applications, and in a gate the sessions of its brokers."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.applications.consumers import RESTARTS
 from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US, GROUP_SESSION_US
 from kcontroller_chaos.campaign.definition import Campaign

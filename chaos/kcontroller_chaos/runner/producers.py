@@ -1,7 +1,5 @@
 """Waits until the `command` clients without declared input have produced: before the faults, and again after them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator
 from contextlib import closing, suppress

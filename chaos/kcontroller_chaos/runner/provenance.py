@@ -3,8 +3,6 @@
 The commit is `KC_COMMIT`, else the HEAD of the working directory, else the one in the CI service's variables.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

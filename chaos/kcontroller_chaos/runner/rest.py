@@ -1,7 +1,5 @@
 """The end of a run with timed invariants: waits for periodic work, and records whether the cluster has recovered."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.tolerances import QUIET_MARGIN_US
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn

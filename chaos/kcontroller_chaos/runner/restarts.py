@@ -1,7 +1,5 @@
 """Delays a fault that restarts an application until that has worked again, because the restart would cure a hang."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import AsyncIterator

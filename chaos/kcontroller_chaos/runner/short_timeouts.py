@@ -1,7 +1,5 @@
 """States the timeouts of a gate that are shorter than Kafka's, because its outages are then shorter too."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import nullcontext
 

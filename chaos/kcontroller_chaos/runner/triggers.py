@@ -11,8 +11,6 @@ leader.elected a node reports a new partition leader
 znode.*:PATH   a znode has been created, deleted or changed (znode_triggers.py)
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.catalogue.placement import CONVERGED, RECOVERING, ZNODE_EVENTS
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn

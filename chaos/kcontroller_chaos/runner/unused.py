@@ -1,7 +1,5 @@
 """Notes on the campaign keys that have no effect with a run's options."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.backends import Backend

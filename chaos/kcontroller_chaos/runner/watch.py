@@ -1,7 +1,5 @@
 """Collects the evidence on a campaign's applications while it runs, and stores it for the evaluation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from functools import partial

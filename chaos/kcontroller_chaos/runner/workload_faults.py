@@ -3,8 +3,6 @@
 A copy has one fault at a time. These faults claim nothing of the cluster, so they may overlap with any fault on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.campaign.actions import Action

@@ -1,7 +1,5 @@
 """Runs the client workloads of a campaign, stops them, and performs the final reads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Container, Sequence

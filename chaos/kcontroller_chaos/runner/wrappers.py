@@ -1,7 +1,5 @@
 """Wrappers that run a fault on several nodes, at a crash point, or without injecting it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Finds the transactions in ZooKeeper's log that fire `znode.created:PATH`, `znode.deleted:PATH` or `znode.changed:PATH`."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.checking import accepted
 from kcontroller_chaos.feed import Event, Feed

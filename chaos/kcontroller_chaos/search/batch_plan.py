@@ -1,7 +1,5 @@
 """The `plan` of run.json: all runs of a batch over all its shards, so that a report can name the missing ones."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

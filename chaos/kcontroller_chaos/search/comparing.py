@@ -1,7 +1,5 @@
 """Comparing: runs two variants on the same seeds, and pairs their figures."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing

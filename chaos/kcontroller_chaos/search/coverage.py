@@ -3,8 +3,6 @@
 A worker reduces each run to a `RunCoverage`, which travels in its `RunSummary`. The hunt adds them up in a `Coverage`.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence

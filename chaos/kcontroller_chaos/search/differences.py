@@ -1,7 +1,5 @@
 """Finds the first difference between a simulated run and its replay, and names the possible causes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Explains a drill that failed: what happened, the usual mistake, and the declaration that would accept the failure."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.applications.tracked import IN_ORDER, NO_DUPLICATES
 from kcontroller_chaos.campaign.drill_tables import AFTER_CRASH, ALLOWED, BASELINE, NEVER, Drill
 from kcontroller_chaos.checking import Outcome

@@ -1,7 +1,5 @@
 """Decides when a simulation may end early, because its history so far already violates one invariant."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

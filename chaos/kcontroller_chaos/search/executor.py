@@ -1,7 +1,5 @@
 """The executor interface, and its implementation with worker processes on this machine."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Decides how many runs fit in memory side by side. Campaigns differ widely, so each is measured."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.search.spec import RunSpec

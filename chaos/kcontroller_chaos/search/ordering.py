@@ -1,7 +1,5 @@
 """Puts parallel runs back into the order in which they started, so that no result depends on the number of jobs."""
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Iterator
 from operator import itemgetter

@@ -4,8 +4,6 @@ The separation reads only what a run recorded. Running the seed again without th
 the plugin's choices change the rest of the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from kcontroller_chaos.analysis.choices import ELECTS, RESULTS_VALID

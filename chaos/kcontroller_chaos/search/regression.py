@@ -3,8 +3,6 @@
 The file holds the exact schedule. A campaign file cannot, because its seed shifts the times and picks the targets anew.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping

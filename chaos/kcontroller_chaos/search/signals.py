@@ -1,7 +1,5 @@
 """Turns Ctrl-C, SIGTERM (sent by CI systems) and SIGHUP (sent by a closed terminal) into a clean cancellation."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import signal

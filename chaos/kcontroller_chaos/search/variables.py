@@ -1,7 +1,5 @@
 """Sets the environment variables of a run. All threads share them, so runs with different variables take turns."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator, Mapping

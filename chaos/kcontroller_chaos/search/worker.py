@@ -5,8 +5,6 @@ if the run raised. An empty line makes it exit, and the line `interrupt` acts li
 parent died, even by SIGKILL, and kills the worker and its descendants at once.
 """
 
-from __future__ import annotations
-
 import gc
 import io
 import itertools

@@ -4,8 +4,6 @@ The built-in workloads register through the same hook as plugins. Public: `Workl
 `parameter`.
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.workloads.admin import AdminClient
 from kcontroller_chaos.workloads.command.workload import Command

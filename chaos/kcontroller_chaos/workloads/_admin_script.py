@@ -1,7 +1,5 @@
 """The requests of the `admin_client` workload for one topic, each with the response that Kafka gives."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime

@@ -1,7 +1,5 @@
 """The values and keys of the records that `produce` writes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import count

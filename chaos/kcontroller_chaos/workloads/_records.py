@@ -1,7 +1,5 @@
 """What the `produce`, `consume` and `probe` workloads share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """One client of the `produce` workload: it sends batches, and records them as operations."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 See docs/2-other-uses/kafka-records.md.
 """
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from itertools import count

@@ -1,7 +1,5 @@
 """The `consume` workload."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter

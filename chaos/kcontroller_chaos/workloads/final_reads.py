@@ -1,7 +1,5 @@
 """Reads a partition at the end of a run: the leader's committed records, and each replica's whole log."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing, suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Follows an application's topics and sinks during a run, and notes when each message first appeared."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Hashable

@@ -1,7 +1,5 @@
 """What one process of a workload works with: the cluster, its pace, and the log of its operations."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter, defaultdict
 from collections.abc import Awaitable, Callable, Collection

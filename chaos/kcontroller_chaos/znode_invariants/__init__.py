@@ -5,8 +5,6 @@ value_never_decreases("/my/epoch")`. A `path` is a znode or a pattern: `*` match
 matches everything below. The functions raise UsageError for an invalid path or duration.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Invariants on the state at the end of a run: every lock has a leader, and the expected znodes exist."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any

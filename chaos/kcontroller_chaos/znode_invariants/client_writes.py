@@ -1,7 +1,5 @@
 """Invariants on the `write` operations of a user's client: none is lost, and one node at a time accepts them."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The invariant that another node takes over from a leader in time."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace

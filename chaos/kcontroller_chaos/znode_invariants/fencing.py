@@ -1,7 +1,5 @@
 """The invariant that only the owner of a lock writes the znodes that the lock protects."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass

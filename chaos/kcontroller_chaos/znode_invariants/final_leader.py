@@ -1,7 +1,5 @@
 """Decides whether one lock has a leader at the end of a run: by its owners, or by its claims if it has no znode."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

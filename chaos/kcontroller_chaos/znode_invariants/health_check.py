@@ -1,7 +1,5 @@
 """The invariant on a user's own health check. `runner.health_checks` runs the command and records its results."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The invariant that a znode has one owner in ZooKeeper's log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

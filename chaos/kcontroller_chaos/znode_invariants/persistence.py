@@ -1,7 +1,5 @@
 """Invariants on znodes over time: values that never decrease, and znodes that must come back."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Decides which new ephemeral znodes replace those that were lost with their sessions."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 

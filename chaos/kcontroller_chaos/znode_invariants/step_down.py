@@ -1,7 +1,5 @@
 """The invariant that a leader steps down in time."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Chooses the preferred leaders for `fewest-moves`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from kcontroller_plugins.assignments._moves import Partition

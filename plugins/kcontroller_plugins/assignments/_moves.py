@@ -1,7 +1,5 @@
 """Chooses the brokers of each partition for `fewest-moves`."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Kafka's round-robin broker arithmetic, shared by `striped` and `rack-aware`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 

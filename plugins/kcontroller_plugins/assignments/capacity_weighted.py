@@ -1,7 +1,5 @@
 """`capacity-weighted`: an example strategy that takes options and considers the existing load."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """`fewest-moves`: drains and fills the brokers of an existing cluster, and leaves everything else in place."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from kcontroller_plugins.assignments._leaders import balance_leaders

@@ -1,7 +1,5 @@
 """`rack-aware`: Kafka 3.9's rack-aware replica assignment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import count
 

@@ -1,7 +1,5 @@
 """`striped`: Kafka 3.9's rack-unaware replica assignment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from kcontroller_plugins.assignments._ring import Ring

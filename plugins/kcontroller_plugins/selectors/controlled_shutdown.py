@@ -3,8 +3,6 @@
 ControlledShutdownLeaderSelector elects the same leader in Kafka 0.10 to 1.0. Before, see `controlled-shutdown@0.8.2`.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

@@ -1,7 +1,5 @@
 """`controlled-shutdown@0.8.2`: the rule of Kafka 0.8.2 and 0.9 for a partition whose leader is in controlled shutdown."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

@@ -1,7 +1,5 @@
 """`least-loaded`: an example selector that spreads leaders evenly."""
 
-from __future__ import annotations
-
 from kcontroller_plugins import RankingSelector
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import PartitionView

@@ -1,7 +1,5 @@
 """`longest-log`: an example selector that loses fewer records in an unclean election."""
 
-from __future__ import annotations
-
 from kcontroller_plugins import RankingSelector
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import LogEnd, PartitionView

@@ -1,7 +1,5 @@
 """`noop`: leaves a partition unchanged."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 

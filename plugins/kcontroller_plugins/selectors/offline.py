@@ -4,8 +4,6 @@ OfflinePartitionLeaderSelector has the same rule in Kafka 0.8.2 to 1.0. It throw
 selector returns None.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

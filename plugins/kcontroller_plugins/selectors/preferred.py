@@ -3,8 +3,6 @@
 It replaces PreferredReplicaPartitionLeaderSelector, whose exact rule is `preferred@0.8.0`.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

@@ -1,7 +1,5 @@
 """`preferred@0.8.0`: the rule of Kafka 0.8.0 to 1.0 for moving leadership back to a partition's first replica."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

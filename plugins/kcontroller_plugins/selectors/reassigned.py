@@ -3,8 +3,6 @@
 ReassignedPartitionLeaderSelector has the same rule in Kafka 0.8.1 to 1.0.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

@@ -1,7 +1,5 @@
 """`reassigned@0.8.0`: Kafka 0.8.0's rule for a partition whose leader is not in the target of its reassignment."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.selection import Recommended

@@ -1,7 +1,5 @@
 """`same-rack`: an example selector that keeps leadership close to the clients of the previous leader."""
 
-from __future__ import annotations
-
 from kcontroller_plugins import RankingSelector
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import PartitionView

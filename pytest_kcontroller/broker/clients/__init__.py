@@ -11,8 +11,6 @@ docs/4-internals/protocols.md lists the supported versions and the main differen
 - InitProducerId reserves blocks of ids in ZooKeeper, as Kafka did before 3.0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any

@@ -3,8 +3,6 @@
 Sources: kafka.server.ConfigAdminManager.preprocess, kafka.server.ZkAdminManager.alterConfigs (3.9).
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.clients.configs import Resource
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.incremental_alter_configs import Operation, alter_all

@@ -3,8 +3,6 @@
 Sources: kafka.server.ConfigHelper, kafka.server.DynamicBrokerConfig (3.9), KIP-226.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import IntEnum

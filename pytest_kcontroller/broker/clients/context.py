@@ -1,7 +1,5 @@
 """The broker state and services that client request handlers use."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Sources: kafka.server.KafkaApis.handleCreatePartitionsRequest, kafka.server.ZkAd
 kafka.zk.AdminZkClient.createNewPartitionsAssignment (3.9).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

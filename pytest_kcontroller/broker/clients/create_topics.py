@@ -4,8 +4,6 @@ Sources: kafka.server.KafkaApis.handleCreateTopicsRequest, kafka.server.ZkAdminM
 kafka.zk.AdminZkClient.validateTopicCreate, createTopicWithAssignment (3.9).
 """
 
-from __future__ import annotations
-
 import base64
 from collections import Counter
 from collections.abc import Sequence

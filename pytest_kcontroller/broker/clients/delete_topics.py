@@ -5,8 +5,6 @@ Their deletion has started by then. They stay in ZooKeeper until all replicas ar
 Sources: kafka.server.KafkaApis.handleDeleteTopicsRequest, kafka.server.ZkAdminManager.deleteTopics (3.9).
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import mark_for_deletion

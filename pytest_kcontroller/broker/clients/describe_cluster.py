@@ -3,8 +3,6 @@
 Source: kafka.server.KafkaApis.handleDescribeCluster (3.9).
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.operations import CLUSTER_OPERATIONS, NOT_REQUESTED
 from pytest_kcontroller.wire.errors import ErrorCode

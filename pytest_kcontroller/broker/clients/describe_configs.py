@@ -3,8 +3,6 @@
 Sources: kafka.server.ConfigHelper.describeConfigs (3.9), KIP-133, KIP-226.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pytest_kcontroller.broker.clients.configs import (

@@ -1,7 +1,5 @@
 """Exceptions that client request handlers turn into error codes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pytest_kcontroller.model.assignment import AssignmentError

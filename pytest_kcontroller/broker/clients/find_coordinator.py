@@ -4,8 +4,6 @@ Nodes advertise the API, because librdkafka otherwise waits forever for a broker
 Without it, librdkafka also disables lz4.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.refusals import USE_KAFKA
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode

@@ -5,8 +5,6 @@ It writes the config znode, then a change notification for the controller.
 Sources: kafka.server.ZkAdminManager.incrementalAlterConfigs, kafka.zk.AdminZkClient.changeConfigs (3.9).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from enum import IntEnum

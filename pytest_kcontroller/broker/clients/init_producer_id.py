@@ -4,8 +4,6 @@ The broker reserves blocks of ids in ZooKeeper itself, as Kafka did before KIP-7
 never reused, so ids are unique across brokers and restarts.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from pytest_kcontroller.broker.clients import znodes

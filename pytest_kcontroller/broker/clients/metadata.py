@@ -3,8 +3,6 @@
 Sources: kafka.server.KafkaApis.handleTopicMetadataRequest, kafka.server.metadata.ZkMetadataCache (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ As in Kafka's ZooKeeper mode, any broker creates a topic itself, and does not wa
 kafka.server.DefaultAutoTopicCreationManager (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

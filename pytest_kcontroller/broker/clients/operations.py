@@ -3,8 +3,6 @@
 Each value has one bit for each code of org.apache.kafka.common.acl.AclOperation. Source: AclEntry.supportedOperations.
 """
 
-from __future__ import annotations
-
 _READ, _WRITE, _CREATE, _DELETE, _ALTER, _DESCRIBE = (1 << code for code in range(3, 9))
 _CLUSTER_ACTION, _DESCRIBE_CONFIGS, _ALTER_CONFIGS, _IDEMPOTENT_WRITE = (1 << code for code in range(9, 13))
 _COMMON = _CREATE | _ALTER | _DESCRIBE | _DESCRIBE_CONFIGS | _ALTER_CONFIGS

@@ -3,8 +3,6 @@
 Each write is retried after a connection loss, until it succeeds, is outdated or raises SessionExpiredError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 To add a request, write its module, list it in HANDLERS and add its two schemas to wire/schemas.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """LeaderAndIsr: makes this broker the leader or a follower of partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pytest_kcontroller.broker.replicas import Replica

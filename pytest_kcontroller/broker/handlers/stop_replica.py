@@ -1,7 +1,5 @@
 """StopReplica: stops replicas, and optionally deletes them."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.state import BrokerState
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerStopReplica

@@ -1,7 +1,5 @@
 """UpdateMetadata: updates the metadata cache with the live brokers and partition states."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ It has no file, because every batch carries its epoch. Only an epoch without rec
 leader assigns its epoch again before it serves a request. Source (3.9): LeaderEpochFileCache.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from typing import NamedTuple
 

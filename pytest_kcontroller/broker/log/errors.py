@@ -1,7 +1,5 @@
 """The error of a log operation."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.wire.errors import ErrorCode
 
 

@@ -3,8 +3,6 @@
 This format is under the compatibility promise (docs/4-internals/protocols.md).
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from pytest_kcontroller.errors import UsageError

@@ -1,7 +1,5 @@
 """The log of one partition. Sources (3.9): kafka.log.UnifiedLog, LogLoader."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 Sources (3.9): ProducerStateEntry (findDuplicateBatch), ProducerAppendInfo (checkProducerEpoch, checkSequence).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """A log's only segment: a file of record batches, and an in-memory index with every batch's header and position."""
 
-from __future__ import annotations
-
 import errno
 from bisect import bisect_right
 from collections.abc import Callable, Sequence

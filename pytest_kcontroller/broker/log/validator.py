@@ -1,7 +1,5 @@
 """Validates the records of a produced batch, and sets the batch's timestamp. Source (3.9): LogValidator, DefaultRecord."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.model.kafka_config import MAX_LONG

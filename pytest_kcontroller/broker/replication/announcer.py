@@ -4,8 +4,6 @@ Kafka's followers fetch every partition from its creation. Here a follower witho
 partitions cost nothing. The leader of an active partition must therefore call each follower that is not fetching.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence

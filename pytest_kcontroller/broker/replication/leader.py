@@ -4,8 +4,6 @@ Sources (3.9): kafka.cluster.Partition (maybeIncrementLeaderHW, maybeExpandIsr, 
 kafka.cluster.Replica.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A connection to another broker on the data plane."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """`kcontroller compare FILE --a KEY=VALUE --b KEY=VALUE`: runs two variants on the same seeds and compares them."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from dataclasses import replace

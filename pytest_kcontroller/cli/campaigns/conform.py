@@ -1,7 +1,5 @@
 """`kcontroller conform`: runs scenarios on a controller, and compares the results with those of Apache Kafka's."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """`kcontroller drill`: runs an unmodified Kafka application through every drill. Its options stand for a campaign."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

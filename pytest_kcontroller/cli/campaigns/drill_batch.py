@@ -1,7 +1,5 @@
 """Executes drills side by side, and prints one line for each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """The option `--executor` of `hunt`, `compare` and `campaign run`, and the executor that it selects."""
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import math

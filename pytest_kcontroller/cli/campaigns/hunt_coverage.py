@@ -1,7 +1,5 @@
 """The coverage of a hunt, as lines and for `--json`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli.output.text import labelled

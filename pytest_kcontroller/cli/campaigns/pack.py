@@ -1,7 +1,5 @@
 """`kcontroller pack DIR... -o OUT`: writes a compact copy of runs, for a shard to upload."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from pathlib import Path

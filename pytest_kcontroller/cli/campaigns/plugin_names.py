@@ -1,7 +1,5 @@
 """Shows the fixed names of `builtin:plugins`, because a policy about other brokers or racks is not tried there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """`kcontroller replay RUN|FILE`: runs a schedule again and compares the result with the original."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from dataclasses import replace

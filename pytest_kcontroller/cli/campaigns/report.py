@@ -1,7 +1,5 @@
 """`kcontroller report DIR_OR_URL... -o OUT`: builds an HTML page, CI summaries and tables from many runs."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

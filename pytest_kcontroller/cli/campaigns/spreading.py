@@ -1,7 +1,5 @@
 """The default of `--jobs` for `hunt` and `campaign run`: one job at first, then as many as the remaining runs repay."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Generator, Iterable

@@ -1,7 +1,5 @@
 """Prints what the user named, but no run of a command used."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.evaluation.usage import Usage
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.step_summary import append_failure

@@ -1,7 +1,5 @@
 """`kcontroller assignments`: lists the replica assignment strategies."""
 
-from __future__ import annotations
-
 import argparse
 
 from pytest_kcontroller.cli.catalogues import entries as listing

@@ -1,7 +1,5 @@
 """`kcontroller plugins check NAME`: runs the contract of a leader selector or an assignment strategy."""
 
-from __future__ import annotations
-
 import argparse
 from dataclasses import asdict, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """`plugins check --scenarios`: adds the scenarios and a broker's failure to the contract, and gives one verdict."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Callable, Iterator

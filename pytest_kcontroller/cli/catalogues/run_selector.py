@@ -1,7 +1,5 @@
 """`kcontroller run-selector NAME VIEW.json`: calls a leader selector once, without a cluster."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import traceback

@@ -1,7 +1,5 @@
 """`kcontroller selectors`: lists the leader selectors."""
 
-from __future__ import annotations
-
 import argparse
 from dataclasses import replace
 

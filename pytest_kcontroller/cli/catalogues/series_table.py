@@ -1,7 +1,5 @@
 """The table in which `plugins check` shows a strategy's effect beside that of Kafka's algorithm."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.cli.output.text import columns
 from pytest_kcontroller.testing.report import Report
 from pytest_kcontroller.testing.series_effect import Figures, SeriesEffect

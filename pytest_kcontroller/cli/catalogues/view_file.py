@@ -29,8 +29,6 @@ The selector gets the same view as in a controller. For `reassigned`, its assign
 `unclean_allowed` applies only to `offline`, when no ISR member is live.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Finds the lines of a project's requirements that conflict with this package's own version bounds."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

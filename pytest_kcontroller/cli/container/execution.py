@@ -1,7 +1,5 @@
 """Copies this package and the project into a container, runs the command there, and copies the results out."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import json
 import re

@@ -1,7 +1,5 @@
 """Keeps the files that both git and .dockerignore ignore, such as `.env`, from a remote engine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 Each layer is a committed container. Unlike a Dockerfile's build, that leaves no untagged image if it is interrupted.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """What the runner's container may access: nothing of the engine's host or, with `--docker`, all of it."""
 
-from __future__ import annotations
-
 import secrets
 import socket
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """Creates, fills, runs and removes one container in the foreground."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

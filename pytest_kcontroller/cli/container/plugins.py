@@ -1,7 +1,5 @@
 """Describes the caller's plugins, which the container compares with its own."""
 
-from __future__ import annotations
-
 import importlib.metadata
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Finds where a project takes packages from sources of its own. The public index may have others of the same names."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Chooses the files of the user's project that the runner's container gets."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -3,8 +3,6 @@
 This package and the project are never among them, because each call copies their current files.
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import re
 import tomllib

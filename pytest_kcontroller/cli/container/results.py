@@ -1,7 +1,5 @@
 """Applies to the project what the command changed in its copy."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

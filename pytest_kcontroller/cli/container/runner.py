@@ -1,7 +1,5 @@
 """`kcontroller runner`: runs a command on a copy of the project in a Linux container, and returns its results."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """`kcontroller gc`: removes resources left by sessions that have exited, and never those of a running session."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from dataclasses import replace

@@ -4,8 +4,6 @@ A finder also returns resources whose owner is still running, with `kept` set. I
 search.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Starts the cluster of `kcontroller up`, prints its addresses, and reports node exits and controller changes."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """`kcontroller node`: one node in the foreground, for scripts and for mixing with Kafka's own brokers."""
 
-from __future__ import annotations
-
 import argparse
 import dataclasses
 import os

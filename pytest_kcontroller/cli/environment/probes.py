@@ -1,7 +1,5 @@
 """The probes of `kcontroller doctor`. Each one exercises a dependency, and a failing probe does not affect the others."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import importlib.util
 import os

@@ -1,7 +1,5 @@
 """`kcontroller up`: runs a local cluster until Ctrl-C."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import re

@@ -1,7 +1,5 @@
 """Reports problems on stderr: ignored arguments, and the exception that stopped a command, with its exit status."""
 
-from __future__ import annotations
-
 import os
 import sys
 import traceback

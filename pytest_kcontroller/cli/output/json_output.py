@@ -1,7 +1,5 @@
 """`--json`: reserves stdout for the JSON, whatever plugins print."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

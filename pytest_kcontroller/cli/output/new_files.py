@@ -1,7 +1,5 @@
 """Creates a command's output files without ever overwriting one."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path

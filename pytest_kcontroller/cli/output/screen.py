@@ -1,7 +1,5 @@
 """Result lines, colours and the progress line of the commands that take long."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Appends to the summary page of a job in GitHub Actions."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Keeps closed, broken or ASCII-only standard streams from failing a command, and CI from obeying their text."""
 
-from __future__ import annotations
-
 import io
 import os
 import sys

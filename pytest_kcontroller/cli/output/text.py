@@ -1,7 +1,5 @@
 """Aligns text in columns for the terminal."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 

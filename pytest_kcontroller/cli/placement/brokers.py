@@ -1,7 +1,5 @@
 """Parses the options `--brokers` and `--racks`."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Iterator, Sequence

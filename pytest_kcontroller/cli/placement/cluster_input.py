@@ -1,7 +1,5 @@
 """Reads the cluster that `kcontroller rebalance` plans for, and checks its files and options against each other."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

@@ -1,7 +1,5 @@
 """Reads partition sizes from the output of `kafka-log-dirs --describe`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """The commands of Kafka that carry out a plan (docs/2-other-uses/draining.md)."""
 
-from __future__ import annotations
-
 import glob
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`kcontroller rebalance LAYOUT`: writes a reassignment plan for an existing cluster. It connects to nothing."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """Formats a plan and its summary."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

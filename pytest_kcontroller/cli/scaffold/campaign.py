@@ -1,7 +1,5 @@
 """`kcontroller campaign new FILE`: writes a commented campaign to edit."""
 
-from __future__ import annotations
-
 import argparse
 import re
 

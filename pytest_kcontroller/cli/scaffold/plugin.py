@@ -1,7 +1,5 @@
 """`kcontroller plugins new NAME`: writes a distribution with one leader selector or assignment strategy."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import shutil

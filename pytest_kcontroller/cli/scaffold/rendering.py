@@ -1,7 +1,5 @@
 """Fills in the files in templates/. Callers pass only validated names, so no value needs quoting."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from string import Template
 

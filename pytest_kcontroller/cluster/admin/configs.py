@@ -1,7 +1,5 @@
 """Changes dynamic topic and broker configuration by writing znodes, as kafka.zk.AdminZkClient does."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.kafka.config import BROKER_NAMES, OWNED

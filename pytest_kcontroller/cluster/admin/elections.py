@@ -4,8 +4,6 @@ A preferred election writes a znode, as kafka.admin.PreferredReplicaLeaderElecti
 election has no znode, so it sends the ElectLeaders request of KIP-460.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster

@@ -3,8 +3,6 @@
 Sources: kafka.admin.AdminUtils (0.8 to 0.11), kafka.zk.AdminZkClient (1.1 to 2.7), kafka.admin.ReassignPartitionsCommand.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace

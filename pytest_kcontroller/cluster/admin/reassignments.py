@@ -4,8 +4,6 @@ Before Kafka 2.4 the tool wrote /admin/reassign_partitions, which the controller
 sends an AlterPartitionReassignments request.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Creates, extends and deletes topics by request, as Kafka's admin client does."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster

@@ -1,7 +1,5 @@
 """Creates, extends and deletes topics by writing the znodes that the controller watches (kafka.zk.AdminZkClient)."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace

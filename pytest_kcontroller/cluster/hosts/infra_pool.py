@@ -5,8 +5,6 @@ toxic, session or znode remains. If that fails, they are stopped and the next cl
 reused.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -1,7 +1,5 @@
 """The local host: nodes, ZooKeeper, relays and proxies are child processes of the harness."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

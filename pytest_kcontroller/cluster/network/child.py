@@ -1,7 +1,5 @@
 """The common interface of child processes and containers, and start-up of relay processes."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 import sys

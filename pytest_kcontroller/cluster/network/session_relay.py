@@ -13,8 +13,6 @@ on the loopback. FILE receives JSON lines. The first is `{"listening": [[HOST:PO
 Each line also has the number of its `server`. A session's line is written before the node receives the response.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import json

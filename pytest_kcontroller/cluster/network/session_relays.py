@@ -1,7 +1,5 @@
 """Starts the session relays (session_relay.py) and tracks the nodes' ZooKeeper sessions from their log."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import replace

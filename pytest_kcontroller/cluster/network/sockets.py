@@ -1,7 +1,5 @@
 """Reads the kernel's socket tables. Unlike psutil, it can read those of a container, and the peer of a Unix socket."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """`LinkWatch` tells a fault whether the nodes' traffic really passes the proxies that it has changed."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Generator
 from contextlib import contextmanager
 from contextvars import ContextVar

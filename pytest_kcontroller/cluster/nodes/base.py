@@ -1,7 +1,5 @@
 """Defines `NodeKind`, which describes what the nodes of a real cluster are."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Built-in nodes: processes that run `pytest_kcontroller.node`, each with a control socket and a history file."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 Any access below the path then gets an error from the kernel. The contents are kept in a sibling directory.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The data directories of real nodes: listing them, wiping them and failing their log directories."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

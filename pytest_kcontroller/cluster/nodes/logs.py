@@ -1,7 +1,5 @@
 """Names the files of a node's processes, and finds the reason for a broker's exit in its log."""
 
-from __future__ import annotations
-
 import os
 import re
 from itertools import count, takewhile

@@ -1,7 +1,5 @@
 """The lifecycle of one node's process: launch, readiness, signals and exit."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

@@ -1,7 +1,5 @@
 """Resolves `user`, and checks that the user can run the program."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

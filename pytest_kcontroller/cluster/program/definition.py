@@ -1,7 +1,5 @@
 """Describes a user's program that runs as the nodes."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Mapping
 from dataclasses import dataclass, field

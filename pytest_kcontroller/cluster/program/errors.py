@@ -1,7 +1,5 @@
 """The error for an invalid description of a program."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from pytest_kcontroller.errors import UsageError

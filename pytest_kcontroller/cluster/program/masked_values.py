@@ -1,7 +1,5 @@
 """Masks the declared and the guessed secrets of a program that is about to start."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from urllib.parse import unquote

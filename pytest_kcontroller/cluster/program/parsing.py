@@ -1,7 +1,5 @@
 """Builds a `Program` from what a user wrote, and rejects what cannot start."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Mapping, Sequence

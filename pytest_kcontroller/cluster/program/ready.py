@@ -1,7 +1,5 @@
 """Parses `ready`, the readiness check of a program."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Configuration files are full of braces, so the rules are looser than in a comman
 they are, unless the name looks like a misspelled placeholder.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 import stat

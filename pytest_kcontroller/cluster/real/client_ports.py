@@ -4,8 +4,6 @@ Otherwise the proxy would accept each connection and close it. Some clients take
 retries the dead broker without a backoff, and its consumer can raise an error.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`RealCluster` combines a host, which decides where nodes run, with a node kind, which decides what they are."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import cached_property, partial

@@ -1,7 +1,5 @@
 """Faults on the links between a cluster's ZooKeeper servers."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager

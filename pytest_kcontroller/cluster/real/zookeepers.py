@@ -1,7 +1,5 @@
 """Faults on a cluster's ZooKeeper servers, and the admin session, which has to survive them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 

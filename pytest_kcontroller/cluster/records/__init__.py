@@ -4,8 +4,6 @@ They use the client links, so the same code runs against simulated nodes, real n
 They start no tasks, draw no random numbers, and take their time from the running loop. The caller scales timeouts.
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.cluster.records.client import Client, PartitionInfo
 from pytest_kcontroller.cluster.records.connections import check_supported
 from pytest_kcontroller.cluster.records.consumer import Consumer

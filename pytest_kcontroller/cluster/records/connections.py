@@ -1,7 +1,5 @@
 """A client's connection to one node, with the API versions that both sides support."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """`Consumer`: reads one partition from its leader, and detects that the log was truncated below its position."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.cluster.records.client import NO_EPOCH, Client
 from pytest_kcontroller.cluster.records.errors import ClientError, retrying
 from pytest_kcontroller.cluster.records.fetching import EARLIEST, LATEST, MAX_BYTES, Fetched, Source

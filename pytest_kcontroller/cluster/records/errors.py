@@ -1,7 +1,5 @@
 """The error of a failed client request, and the loop that retries it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Single requests that read one partition on one node: Fetch, ListOffsets and OffsetForLeaderEpoch."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

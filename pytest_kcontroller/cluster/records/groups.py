@@ -1,7 +1,5 @@
 """Reads a consumer group's committed offsets, and compares them with the logs. Each function raises ClientError."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 In every function, `timeout_s` limits the time without progress, and its expiry raises ClientError.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Maps a key to the partition that Kafka's Java producer chooses for it."""
 
-from __future__ import annotations
-
 _SEED = 0x9747B28C
 _MULTIPLIER = 0x5BD1E995
 _MASK = 2**32 - 1

@@ -1,7 +1,5 @@
 """Writes one batch in a transaction on Kafka's brokers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The capabilities of a simulated cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 

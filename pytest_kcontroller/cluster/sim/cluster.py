@@ -1,7 +1,5 @@
 """Runs the real node code, a simulated network and a simulated ZooKeeper in virtual time, determined by one seed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One node of the `sim` backend."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -3,8 +3,6 @@
 docs/4-internals/scheduling.md defines the steps and phases. sim/crash_points.py counts them.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from pytest_kcontroller.model.history import (

@@ -1,7 +1,5 @@
 """The cluster as a selector sees it during one batch of elections, whose choices are not written yet."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple

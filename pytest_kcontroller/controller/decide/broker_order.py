@@ -6,8 +6,6 @@ kafka.controller.ReplicaStateMachine.handleStateChanges (3.9): a hash trie with 
 single-entry branches come before shared ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 _BITS = 5

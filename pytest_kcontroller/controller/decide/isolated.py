@@ -1,7 +1,5 @@
 """Keeps a plugin's selector from sharing mutable objects with the controller."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.model.results import plain_choice

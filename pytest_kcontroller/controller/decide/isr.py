@@ -3,8 +3,6 @@
 Sources: kafka.controller.KafkaController.tryProcessAlterPartition, ZkReplicaStateMachine.doRemoveReplicasFromIsr (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 

@@ -3,8 +3,6 @@
 The judge only observes. It runs after the selector's time limit has ended, and changes no choice.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Calls each plugin selector once at node start, so that a hanging one does not delay a recovery by its timeout."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import partial
 

@@ -3,8 +3,6 @@
 Sources: kafka.controller.KafkaController.validateReplicas, maybeBuildReassignment, isReassignmentComplete (3.9).
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, TopicPartition, why_not_brokers
 from pytest_kcontroller.seams import seam

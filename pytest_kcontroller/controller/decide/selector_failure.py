@@ -1,7 +1,5 @@
 """A failed call of a selector, and its input in the form that `kcontroller run-selector` reads."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 from typing import NamedTuple

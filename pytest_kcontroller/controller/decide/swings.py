@@ -1,7 +1,5 @@
 """Finds a `preferred` selector that moves a leader in circles, from its calls alone."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from pytest_kcontroller.model.cluster import TopicPartition, next_epoch

@@ -3,8 +3,6 @@
 This serves Kafka brokers whose controller is a built-in node. Built-in brokers reserve their blocks in ZooKeeper.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

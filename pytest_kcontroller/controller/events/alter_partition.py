@@ -1,7 +1,5 @@
 """AlterPartition: a leader requests an ISR change (KIP-497)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

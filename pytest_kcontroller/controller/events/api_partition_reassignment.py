@@ -1,7 +1,5 @@
 """ApiPartitionReassignment: an admin client starts or cancels reassignments (KIP-455)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -3,8 +3,6 @@
 In older Kafka, autoRebalanceScheduler runs checkAndTriggerPartitionRebalance.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Kafka's watch is BrokerChangeHandler, formerly BrokerChangeListener.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

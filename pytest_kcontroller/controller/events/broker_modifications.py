@@ -1,7 +1,5 @@
 """BrokerModifications: the data of a broker's registration changed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.events.broker_change import BrokerChange

@@ -1,7 +1,5 @@
 """ConfigChange: a dynamic config change was announced in /config/changes (KIP-21)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.events.event import TermEvent

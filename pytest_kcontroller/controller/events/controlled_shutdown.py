@@ -3,8 +3,6 @@
 In older Kafka, this is KafkaController.shutdownBroker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """ControllerChange: /controller was created or changed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """LeaderAndIsrResponseReceived: a broker has responded to LeaderAndIsr."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass
 

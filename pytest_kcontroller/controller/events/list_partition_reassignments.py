@@ -1,7 +1,5 @@
 """ListPartitionReassignments: an admin client lists the reassignments in progress (KIP-455)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """LogDirEventNotification: a broker reports a failed log directory (KIP-112)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.events.event import TermEvent

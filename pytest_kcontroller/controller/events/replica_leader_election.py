@@ -9,8 +9,6 @@ Kafka's watch is PreferredReplicaElectionHandler, formerly PreferredReplicaElect
 onPreferredReplicaElection, which a failover calls through maybeTriggerPreferredReplicaElection.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -3,8 +3,6 @@
 Source: kafka.controller.ControllerBrokerRequestBatch (KafkaController's callbacks), 3.9.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

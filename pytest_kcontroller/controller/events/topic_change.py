@@ -3,8 +3,6 @@
 Kafka's watch is TopicChangeHandler, formerly TopicChangeListener, which calls onNewTopicCreation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

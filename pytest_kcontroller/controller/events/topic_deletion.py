@@ -3,8 +3,6 @@
 Kafka's watch is TopicDeletionHandler, formerly DeleteTopicsListener.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.events.event import TermEvent

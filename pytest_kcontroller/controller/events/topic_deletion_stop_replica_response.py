@@ -3,8 +3,6 @@
 In older Kafka, this is the stopReplicaResponseCallback of a replica's transition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

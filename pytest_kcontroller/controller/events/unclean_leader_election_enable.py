@@ -1,7 +1,5 @@
 """UncleanLeaderElectionEnable: unclean elections were enabled, so offline partitions are retried."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.events.event import TermEvent

@@ -1,7 +1,5 @@
 """UpdateMetadataResponseReceived: a broker has responded to UpdateMetadata."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass
 

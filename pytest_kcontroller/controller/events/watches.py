@@ -3,8 +3,6 @@
 A watch only signals a change. The event rereads the znode, which also renews the watch.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from pytest_kcontroller.controller.events.broker_change import BrokerChange

@@ -4,8 +4,6 @@ Kafka's watch is PartitionReassignmentHandler, formerly PartitionsReassignedList
 (registerReassignedPartitionsListener).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.decide.reassignment import build

@@ -4,8 +4,6 @@
 initializeLeaderAndIsrForPartition, and `_elect` is electLeaderForPartition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import closing
 from dataclasses import replace

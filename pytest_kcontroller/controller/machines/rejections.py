@@ -1,7 +1,5 @@
 """Records and logs failed state transitions, once per batch."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 `transition` is ReplicaStateMachine.handleStateChanges, and `start` includes initializeReplicaState.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 

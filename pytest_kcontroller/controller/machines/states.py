@@ -6,8 +6,6 @@ a call returns, the context has what was written, or what was found instead.
 `compare_and_set` is Kafka's updateLeaderAndIsr, in KafkaZkClient and formerly in ReplicationUtils.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 

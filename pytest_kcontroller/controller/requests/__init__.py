@@ -3,8 +3,6 @@
 To add a request, write its module and list it in HANDLERS.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial

@@ -3,8 +3,6 @@
 Source: kafka.server.KafkaApis.handleAlterPartitionReassignmentsRequest (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -4,8 +4,6 @@ Source: kafka.server.KafkaApis.handleElectLeaders (3.9). The response is sent on
 leaders. Kafka also waits for them to reach the broker's metadata cache.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A Docker client that verifies a TLS engine as the docker command does. Importing it needs the extra `docker`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from docker import APIClient, DockerClient

@@ -9,8 +9,6 @@ and `status` when the container exits; or, at any point, `error` and `hint`. The
 process's.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Connects to the Docker engine and starts containers that are removed when their owner dies."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import contextlib

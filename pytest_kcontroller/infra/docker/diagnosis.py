@@ -3,8 +3,6 @@
 Each of these setups can be configured to work. So an engine's settings give only notes, and errors need a seen failure.
 """
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds and removes the containers, networks and volumes that dead owners left in the Docker engine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds out what a Docker engine shares with this process, without starting a container."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import os

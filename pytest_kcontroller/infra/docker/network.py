@@ -1,7 +1,5 @@
 """A Docker network for one cluster, in which containers have fixed addresses. It is removed when its owner dies."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ipaddress

@@ -6,8 +6,6 @@ The pipes work as in container_supervisor. STATUS_FD gets one JSON line with `su
 second with `error` if the network could not be removed.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """Tells a container that is still starting from one whose port is in a network that this machine cannot reach."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Callable

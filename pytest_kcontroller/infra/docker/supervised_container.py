@@ -1,7 +1,5 @@
 """Adapts a container to the interface of a supervised process (`Supervised`)."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 from typing import Self

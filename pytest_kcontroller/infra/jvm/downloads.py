@@ -3,8 +3,6 @@
 One process at a time fetches a set of jars, and its directory is renamed into place when complete.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -4,8 +4,6 @@ A JVM reads options from three variables, which machines set for other programs.
 as proxies, trust stores and workarounds for a CPU. Those that contradict the built-in options are dropped.
 """
 
-from __future__ import annotations
-
 import os
 import re
 

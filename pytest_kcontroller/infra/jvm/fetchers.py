@@ -1,7 +1,5 @@
 """The programs that download jars: Maven if it is installed, and otherwise the resolver of the package jgo."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Locates Java and the jars of the ZooKeeper server."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

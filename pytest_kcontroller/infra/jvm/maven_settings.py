@@ -1,7 +1,5 @@
 """Finds out whether Maven's settings keep it away from Maven Central. Maven itself may be unable to run."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

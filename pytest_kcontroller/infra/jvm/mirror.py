@@ -1,7 +1,5 @@
 """The Maven repository that replaces the default one. Its credentials reach no message, file or command line."""
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl

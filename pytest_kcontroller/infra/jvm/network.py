@@ -1,7 +1,5 @@
 """The proxies and certificate authorities of the environment, for Python and for Maven, which would ignore them."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -4,8 +4,6 @@ jgo only decides which files are needed. Its own download would ignore SSL_CERT_
 a wrong checksum.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """Repeats a failed download. urllib3, which jgo installs, computes the back-off and parses Retry-After."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from time import sleep  # noqa: TID251 - runs in the resolver process, which has no event loop
 from urllib.error import HTTPError

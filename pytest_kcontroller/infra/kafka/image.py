@@ -3,8 +3,6 @@
 The image's entry point is not used. Each vendor's reads other variables, and writes its own listeners.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Examines a source before its nodes start: whether it exists, which features it has, and its checksum."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import zipfile

@@ -1,7 +1,5 @@
 """Finds the jars of a Kafka release in a configured directory, or fetches them into a cache."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The files of a broker or a controller of Kafka 4."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass
 from typing import ClassVar

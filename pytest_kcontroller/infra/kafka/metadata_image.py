@@ -1,7 +1,5 @@
 """The state that the records of a metadata log describe. Source: org.apache.kafka.image.MetadataDelta (4.4)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

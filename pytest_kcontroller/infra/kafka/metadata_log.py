@@ -1,7 +1,5 @@
 """Follows the metadata log of a single KRaft controller. With one voter, a batch that is written is committed."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 from typing import NamedTuple

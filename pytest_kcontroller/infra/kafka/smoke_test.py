@@ -1,7 +1,5 @@
 """Checks that a Kafka release runs on this machine: fetches it and waits for one broker to become the controller."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Formats a KRaft controller's log directory. Only kafka-storage knows a release's features, so its output is cached."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Mapping
 from contextlib import suppress

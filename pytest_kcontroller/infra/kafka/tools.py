@@ -1,7 +1,5 @@
 """Runs a Kafka release's command-line tools, such as `kafka-topics`, whose class names vary between releases."""
 
-from __future__ import annotations
-
 import zipfile
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Decides which batches of a Produce request are refused, so that no refusal contradicts the producer's sequence numbers."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from copy import copy
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """One request of a client, and the codec of its response. Frames are without their length."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A forged UNKNOWN_MEMBER_ID would leave the old member in the group, and its successor would wait for its whole session.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from copy import copy

@@ -4,8 +4,6 @@ A broker also reads a connection's next request only after it has responded to t
 among pipelined requests, and a held request blocks just what it would block on a slow broker.
 """
 
-from __future__ import annotations
-
 import asyncio
 from asyncio import StreamReader, StreamWriter
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Builds the responses in which a client receives an injected error."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from copy import deepcopy
 from typing import Any

@@ -1,7 +1,5 @@
 """Applies the armed faults to one request and its response. A request gets at most one error or lost response."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The armed faults, the requests that they select, and the record of their hits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@
 Each connection to SOCKET sends one JSON line with a `command`, and gets one line in return.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

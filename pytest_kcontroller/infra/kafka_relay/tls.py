@@ -1,7 +1,5 @@
 """Ends the clients' TLS, and starts it again towards the broker, which still decides whom it accepts."""
 
-from __future__ import annotations
-
 import os
 import ssl
 from asyncio import StreamWriter

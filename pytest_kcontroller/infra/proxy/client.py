@@ -1,7 +1,5 @@
 """A client for the HTTP API of one toxiproxy server."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

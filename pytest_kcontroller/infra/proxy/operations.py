@@ -1,7 +1,5 @@
 """Async operations on the proxies of a toxiproxy server, used by `zk_proxy` and by a cluster's links."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Iterable

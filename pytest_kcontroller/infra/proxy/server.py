@@ -1,7 +1,5 @@
 """Connects to an existing toxiproxy server, or starts one that dies with its owner. server_choice.py decides which."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib.util
 import json

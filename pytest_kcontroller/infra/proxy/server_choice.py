@@ -8,8 +8,6 @@ KCONTROLLER_TOXIPROXY takes these values:
     embedded              this package's implementation; the default, because only it cuts a link completely
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from dataclasses import dataclass

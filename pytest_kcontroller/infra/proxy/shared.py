@@ -1,7 +1,5 @@
 """Names proxies on a shared toxiproxy server after their owner, so that `kcontroller gc` can recognize orphans."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A start-up timeout that does not count the time a process spends waiting for a CPU."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Temporary directories that are removed however their owner dies. One guard process per owner tracks all of them."""
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import io

@@ -10,8 +10,6 @@ supervisor reports on STATUS_FD. A request without descriptors only prepares for
 file, and its forks keep running.
 """
 
-from __future__ import annotations
-
 import array
 import contextlib
 import ctypes

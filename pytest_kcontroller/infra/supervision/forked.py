@@ -4,8 +4,6 @@ A fork must be equivalent to a new process. Forking is therefore Linux-only, and
 the resource limits or the environment change, except for variables that only this package and pytest read.
 """
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

@@ -4,8 +4,6 @@ While there are secrets, a user's program writes to a temporary file, which the 
 the finished lines to the log, masked. A copy has the same offsets as its original.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import threading

@@ -1,7 +1,5 @@
 """Starts processes that die with their owner (see supervisor.py), and finds those that a dead owner left behind."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

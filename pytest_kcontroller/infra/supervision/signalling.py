@@ -1,7 +1,5 @@
 """Signals a set of processes that may fork meanwhile."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Reads the process tree from Linux's /proc. Imports only the standard library, so that relay processes stay small."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.infra.supervision.supervisor import descendants, parent_of
 
 __all__ = ["descendants", "lineage"]

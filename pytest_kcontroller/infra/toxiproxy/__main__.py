@@ -1,7 +1,5 @@
 """Runs the embedded toxiproxy server. Prints one JSON line with its address when it is ready."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

@@ -4,8 +4,6 @@ Each address gets one socket. A name is resolved once (IPv4 first), a wildcard a
 API reports the address that was bound. Error messages are Go's, because clients compare them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import os

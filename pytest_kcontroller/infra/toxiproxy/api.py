@@ -4,8 +4,6 @@ Statuses, bodies and headers match the real server's, except as listed in the pa
 `--seed`, which the real server ignores (Shopify/toxiproxy#610).
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

@@ -4,8 +4,6 @@ null counts as absent, field names are case-insensitive, unknown fields and anyt
 and a value of the wrong type is rejected. Error messages are Go's, because clients display them.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

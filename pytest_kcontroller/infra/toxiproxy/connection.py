@@ -6,8 +6,6 @@ A pipeline without toxics has no stages and writes straight to the other socket.
 pipeline ends it closes its socket, and the opposite pipeline ends after delivering what it still holds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -7,8 +7,6 @@ so the client can send. The outcome is still that of a real network:
 - A client that sends and closes at once would have sent after the cut. Its data is delivered.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 

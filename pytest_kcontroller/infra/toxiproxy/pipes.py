@@ -4,8 +4,6 @@ None marks the end of the stream. A cancelled stage must not lose the chunk that
 in two cases: on `push`, and when a caller of `put` is cancelled while waiting.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A proxy of the embedded server: a listener, its connections and its toxics."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

@@ -6,8 +6,6 @@ changed or removed, and must then forward (`push`) or return (`put_back`) the ch
 connection by ending the stream, so data that it already forwarded still arrives.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator, Mapping

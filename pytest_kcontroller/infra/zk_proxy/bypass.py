@@ -7,8 +7,6 @@ The checks run at each fault, at each `heal` and at the end of a test with fault
 two checks, and one with only child watches, which ZooKeeper does not list.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Tracks the child watches of one connection from its traffic. ZooKeeper's `wchc` lists data watches only."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from contextlib import suppress

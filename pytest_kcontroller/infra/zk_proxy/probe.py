@@ -4,8 +4,6 @@ A probe asks to resume a session with a random id. ZooKeeper rejects that immedi
 relay behind the proxy sees both the request and the response, so the two directions can be told apart.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

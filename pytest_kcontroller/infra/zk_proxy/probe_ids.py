@@ -1,7 +1,5 @@
 """The session ids of probes, which share a prefix so that their lines in ZooKeeper's log can be recognised."""
 
-from __future__ import annotations
-
 import re
 import secrets
 

@@ -1,7 +1,5 @@
 """The toxiproxy proxies of `zk_proxy`, one for each ZooKeeper server."""
 
-from __future__ import annotations
-
 import itertools
 
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient

@@ -1,7 +1,5 @@
 """Tracks the connections and sessions that pass the relays behind the proxies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Verifies the faults of `zk_proxy` by comparing probes through the proxy with probes that skip it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import statistics

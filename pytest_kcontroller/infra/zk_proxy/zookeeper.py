@@ -1,7 +1,5 @@
 """A ZooKeeper behind proxies, and the faults of `zk_proxy`."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Collection

@@ -1,7 +1,5 @@
 """How to connect to ZooKeeper servers: addresses, TLS and authentication."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import importlib

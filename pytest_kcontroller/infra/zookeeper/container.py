@@ -1,7 +1,5 @@
 """Runs a ZooKeeper server in a container that is removed with its owner."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import signal

@@ -4,8 +4,6 @@ To a client waiting for a session, a closed port, a full server, a TLS-only serv
 look the same.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

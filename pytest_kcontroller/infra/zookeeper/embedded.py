@@ -1,7 +1,5 @@
 """Runs a ZooKeeper server in a local JVM that listens on a free loopback port and dies with its owner."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 from collections.abc import Sequence

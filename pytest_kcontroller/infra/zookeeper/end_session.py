@@ -4,8 +4,6 @@ ZooKeeper logs such a closeSession with a client's cxid, whereas a session that 
 jute records directly, because a full client would start pinging and retrying in the other client's session.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ With several, each server's transaction log is under `server-N`. No single log i
 have died before replicating a write, or may have missed some (see kcontroller_chaos.history.committed).
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import signal

@@ -1,7 +1,5 @@
 """Parses the output of ZooKeeper's four-letter words (ZooKeeper Administrator's Guide)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

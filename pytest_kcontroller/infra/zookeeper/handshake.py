@@ -4,8 +4,6 @@ The server's first frame is jute's ConnectResponse: protocol version, timeout, s
 timeout is 0 if the session to resume has ended. A connection that starts with a four-letter word has no such frame.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kazoo.protocol.serialization import Connect, int_struct, long_struct

@@ -3,8 +3,6 @@
 chaos/kcontroller_chaos/history/txnlog.py describes the format.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 

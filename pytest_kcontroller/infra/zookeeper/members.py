@@ -1,7 +1,5 @@
 """Sends a request to all servers of an ensemble without waiting for the ones that are known not to respond."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Collection, Coroutine, Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ The proxies are those of the embedded toxiproxy, and run in the caller's event l
 because it can neither rewrite a message (`CallBackRequest`) nor retry a connection (`QuorumProxy`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Sequence

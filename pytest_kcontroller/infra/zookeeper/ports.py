@@ -1,7 +1,5 @@
 """Ports that stay reserved across a server's restarts, and the peer addresses of an ensemble."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 import socket

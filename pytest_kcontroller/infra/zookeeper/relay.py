@@ -4,8 +4,6 @@ The `zookeeper` fixture blocks traffic to let a session expire. Observers track 
 programs behind `zk_proxy` (infra/zk_proxy).
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

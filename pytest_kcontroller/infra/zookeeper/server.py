@@ -1,7 +1,5 @@
 """The base class of ZooKeeper servers (embedded.py, container.py), and queries with four-letter words."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil

@@ -5,8 +5,6 @@ process dies, so there is no reference count. A process loses its lock when it c
 must join each directory through only one handle.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

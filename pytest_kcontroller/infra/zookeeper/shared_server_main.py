@@ -5,8 +5,6 @@ kernel releases even after SIGKILL. The lock is per process (fcntl, not flock), 
 keeper waits for the exclusive lock, then stops the server and removes DIRECTORY.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

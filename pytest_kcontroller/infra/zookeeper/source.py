@@ -1,7 +1,5 @@
 """Chooses between an embedded ZooKeeper (no image) and one in a container."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError

@@ -1,7 +1,5 @@
 """Validates a user's settings for an embedded server, and turns them into lines of zoo.cfg and JVM options."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import NamedTuple

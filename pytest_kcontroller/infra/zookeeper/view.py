@@ -1,7 +1,5 @@
 """Queries ZooKeeper's servers for their connections, sessions, ephemeral znodes and watches."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 from pytest_kcontroller.errors import EnvironmentFailure

@@ -4,8 +4,6 @@ The N-th wipe moves the log files into the subdirectory `wiped-N`, which ZooKeep
 written last, and holds the wall-clock time of the wipe.
 """
 
-from __future__ import annotations
-
 import stat
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Events that a node records in its role as a broker."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

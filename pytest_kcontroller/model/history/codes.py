@@ -3,8 +3,6 @@
 The values are stored with each run, so changing one changes the format of stored runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """Events that a node records as the controller or as a candidate."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from typing import Annotated

@@ -1,7 +1,5 @@
 """The events in the lifecycle of a fault, recorded by the engine or the test that injects it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Annotated, Any, ClassVar

@@ -1,7 +1,5 @@
 """Field types that several event kinds share, with their descriptions for docs/4-internals/history.md."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

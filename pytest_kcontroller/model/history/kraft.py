@@ -1,7 +1,5 @@
 """The event of a KRaft controller's metadata log."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any
 
 from pytest_kcontroller.model.history.event import About, HistoryEvent, Rank, Writer, event

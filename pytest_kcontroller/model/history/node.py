@@ -1,7 +1,5 @@
 """Events that a node records about its process, its ZooKeeper session and its hold points."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, event

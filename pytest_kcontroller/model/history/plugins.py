@@ -1,7 +1,5 @@
 """Events that judge the calls of a chosen selector or strategy. The defaults have none."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import field
 from typing import Annotated

@@ -1,7 +1,5 @@
 """Events about the leaders that a `preferred` selector wants, where these need not be the first replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Events for the output of a user's program. The harness writes them to the history of the program's node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

@@ -3,8 +3,6 @@
 A `traffic.*` event sums up a quarter of a second. None has a record's key or value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Events that are recorded only if the timed invariants are on (docs/3-reference/invariants.md)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

@@ -8,8 +8,6 @@ that ZkSession does not expose are missing: ACLs, quotas, containers, TTLs, pers
 election.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, ClassVar
 

@@ -5,8 +5,6 @@ flight. It does not restore watches, queues new requests, and keeps reconnecting
 session has expired.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 

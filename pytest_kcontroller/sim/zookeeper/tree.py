@@ -4,8 +4,6 @@ A write either changes the tree and lists its watch events in `changes`, or rais
 Source: org.apache.zookeeper.server.PrepRequestProcessor and DataTree.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The one-shot watches of a simulated server."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from pytest_kcontroller.zookeeper.session import WatchKind

@@ -1,7 +1,5 @@
 """Regenerates wire/messages/."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from pytest_kcontroller.wire.generate.modules import modules

@@ -1,7 +1,5 @@
 """Renders field types, defaults and calls as Python source, with the line breaks that ruff would choose."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pytest_kcontroller.wire.generate.schema import NO_VERSIONS, NUMBERS, RECORDS, UUID, Field, MessageSchema

@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """The supported Kafka requests and responses, and the table of their APIs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import IntEnum
 

@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """ApiVersionsRequest (API key 18)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pytest_kcontroller.wire.message import Layout, Request, Write

@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """The requests and responses that the relay reads, and the table of their APIs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from pytest_kcontroller.wire.message import Api

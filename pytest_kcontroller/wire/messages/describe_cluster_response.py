@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """DescribeClusterResponse (API key 60)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct
 

@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """LeaveGroupRequest (API key 13)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from pytest_kcontroller.wire.message import Entry, Layout, Request, Write

@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """ListGroupsRequest (API key 16)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from pytest_kcontroller.wire.message import Layout, Request, Write

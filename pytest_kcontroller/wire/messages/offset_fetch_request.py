@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """OffsetFetchRequest (API key 9)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from struct import Struct
 

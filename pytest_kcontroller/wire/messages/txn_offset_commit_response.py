@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """TxnOffsetCommitResponse (API key 28)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct
 

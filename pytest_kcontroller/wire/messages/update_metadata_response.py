@@ -1,8 +1,6 @@
 # Generated from wire/schemas by `make generated`. Do not edit.
 """UpdateMetadataResponse (API key 6)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from struct import Struct
 

@@ -1,7 +1,5 @@
 """Divides the runs into the rows of the first screen: one for each campaign and each setup that the user chose."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Runs the aggregations and fills the summary. Independent queries run at once, and one without a result is skipped."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Executor

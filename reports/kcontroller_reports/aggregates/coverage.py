@@ -1,7 +1,5 @@
 """Counts the applied faults by kind and by the cluster's state at their injection."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass

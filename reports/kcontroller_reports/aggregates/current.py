@@ -1,7 +1,5 @@
 """Selects the setups and campaigns of the last tested commit, which the first screen describes."""
 
-from __future__ import annotations
-
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.summary import Setup, Summary
 

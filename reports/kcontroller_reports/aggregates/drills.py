@@ -1,7 +1,5 @@
 """The figures of a drill's runs. They are summed up with the counts of runs, so they need no query of their own."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

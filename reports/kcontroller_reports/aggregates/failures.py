@@ -3,8 +3,6 @@
 In the list that people read, a missed limit is a cause too, so a run can count under several.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pyspark.sql import Column, DataFrame

@@ -1,7 +1,5 @@
 """Aggregates recoveries, faults, invariants and figures over many runs. No row mixes setups."""
 
-from __future__ import annotations
-
 from pyspark.sql import DataFrame, GroupedData
 from pyspark.sql import functions as F
 

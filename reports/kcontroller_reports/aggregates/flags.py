@@ -4,8 +4,6 @@ run.json has only the merged choices. But its `plan.batch` is a hash of the job'
 subset of the choices that gives this hash is the one that was passed.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Groups rows on the driver."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable
 

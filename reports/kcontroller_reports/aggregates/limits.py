@@ -1,7 +1,5 @@
 """Counts how often each limit of `[thresholds]` was met, and finds its worst value. No row mixes setups or campaigns."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Streams every run and remark in order, one partition at a time, and keeps the few runs that the page shows."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import fields, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Sums up what clients met during each kind of fault, from `outages` and `client_effects`. No row mixes setups."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Sums the calls of each chosen selector and strategy, from `plugin_calls` in verdicts.json."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

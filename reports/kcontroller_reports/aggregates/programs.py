@@ -3,8 +3,6 @@
 The rows separate campaigns, because two configurations of a service often differ only in their campaign files.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pyspark.sql import DataFrame

@@ -1,7 +1,5 @@
 """Sums the acknowledged and lost records of each setup, from `records` in verdicts.json."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """One run, as a report lists it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

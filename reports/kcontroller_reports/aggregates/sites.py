@@ -5,8 +5,6 @@ those change while the bug stays. A part that the run did not record is empty. S
 The text of the failing *line* in the user's code tells the bugs of one site apart.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each
 `CampaignFigures` combine the default placements.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from kcontroller_chaos.checking import Outcome

@@ -1,7 +1,5 @@
 """Counts runs by setup, outcome and environment."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What a search of local paths or of a URL finds."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Protocol
 

@@ -4,8 +4,6 @@ Only the fields that can name an invariant are rewritten. Rewriting all of `resu
 times as slow.
 """
 
-from __future__ import annotations
-
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 

@@ -1,7 +1,5 @@
 """Creates DataFrames from a few rows of the driver, without starting Python on the executors."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from typing import Any

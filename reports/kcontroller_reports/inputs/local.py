@@ -1,7 +1,5 @@
 """Finds and reads runs under local or shared POSIX paths: on the executors, or in the driver if there are few."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

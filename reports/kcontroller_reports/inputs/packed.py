@@ -1,7 +1,5 @@
 """Reads shard summaries with Spark's text source. Each line is parsed once, and no Python runs on the executors."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Finds and reads runs at a Hadoop URL with Spark's file source. No Python runs on the executors."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads and checks the files of one local run directory. Executors import this module, so it does not import Spark."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable, Iterator

@@ -3,8 +3,6 @@
 A run directory is one that has a run.json (docs/4-internals/formats.md).
 """
 
-from __future__ import annotations
-
 import errno
 import math
 import os

@@ -1,7 +1,5 @@
 """Walks local directories for runs, shard summaries and comparisons. The driver and the executors share this code."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """What a failure's card says about each application of its example run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath

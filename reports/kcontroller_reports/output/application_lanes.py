@@ -1,7 +1,5 @@
 """The lanes of a timeline's applications: one for each copy, and below them the lag."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Calls an application by its command line, where a run has only the id of its workload."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

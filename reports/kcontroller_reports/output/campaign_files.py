@@ -1,7 +1,5 @@
 """Finds the campaign files of failures in the checkout, and copies the others into the report."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The first screen of several campaigns: a row for each, with its verdicts, outage, lost records and limits."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

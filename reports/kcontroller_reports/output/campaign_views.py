@@ -1,7 +1,5 @@
 """Narrows a summary to some of its campaign rows, so that what displays a setup's figures can display a row's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from typing import Protocol, TypeVar

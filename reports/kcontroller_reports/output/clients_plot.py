@@ -1,7 +1,5 @@
 """Plots the latency and errors of a run's produce or write operations, on the time axis of its timeline."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

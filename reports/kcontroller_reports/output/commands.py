@@ -1,7 +1,5 @@
 """The command that reproduces a run, whether its directory is local, at a URL, packed or deleted."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

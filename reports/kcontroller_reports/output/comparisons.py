@@ -1,7 +1,5 @@
 """The report's sections for the comparison.json files that `kcontroller compare --out` wrote. They need no Spark."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 One SVG therefore serves light mode, dark mode and print. It contains no dates, so the same input gives the same bytes.
 """
 
-from __future__ import annotations
-
 import hashlib
 import html
 import io

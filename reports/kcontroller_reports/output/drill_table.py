@@ -1,7 +1,5 @@
 """The first screen's table of drills: each one's verdict and figures, and since when it fails."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

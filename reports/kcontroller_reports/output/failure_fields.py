@@ -1,7 +1,5 @@
 """The history of a failure as labelled fields. The label of a commit range says what happened in it, and how surely."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """The cells of a fault's row that say how it was set up, and which errors and latency its clients met."""
 
-from __future__ import annotations
-
 from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.aggregates.outages import FaultOutage
 from kcontroller_reports.formatting import milliseconds, shorten

@@ -1,7 +1,5 @@
 """Draws bars and faults in the lanes of a timeline."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Literal

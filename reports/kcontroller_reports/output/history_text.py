@@ -1,7 +1,5 @@
 """Words for the history of a report: episodes of failures, nights, missing runs and trends. All are plain text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import repeat

@@ -1,7 +1,5 @@
 """The first screen's account of what clients saw during each kind of fault, and of the lost records."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

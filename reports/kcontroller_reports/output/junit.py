@@ -3,8 +3,6 @@
 The file is valid against junit-10.xsd, the schema that pytest and Jenkins's xUnit plugin use.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Shortens the names in a plot's margin, and keeps them distinct."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from itertools import takewhile

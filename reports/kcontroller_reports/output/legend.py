@@ -1,7 +1,5 @@
 """What the legend of a timeline's plot explains."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Words for a limit of `[thresholds]` and its results."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.catalogue.limits import LIMITS

@@ -1,7 +1,5 @@
 """The first screen's line on a setup's acknowledged and lost records, or on the writes of a user's service."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from kcontroller_chaos.analysis.clients.programs.read_anomalies import ANOMALIES

@@ -3,8 +3,6 @@
 Text from runs is escaped, so that it cannot become markup, a link or a new line.
 """
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Callable, Iterable, Sequence

@@ -3,8 +3,6 @@
 Every count comes with its total, every failure with a cause and a replay command, and empty lines are left out.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

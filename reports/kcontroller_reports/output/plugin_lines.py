@@ -1,7 +1,5 @@
 """One line for each chosen plugin: its calls for all election reasons together, and what the runs did not test."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from kcontroller_chaos.analysis.breaches import rule_label

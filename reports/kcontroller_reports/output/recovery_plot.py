@@ -1,7 +1,5 @@
 """Plots the times of elections."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Fits text on one terminal screen: the most important blocks are kept, and the last line names the rest."""
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Mapping, Sequence

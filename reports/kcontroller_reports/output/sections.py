@@ -1,7 +1,5 @@
 """The sections that plugins add to a report. A plugin's failure becomes a remark and never prevents the report."""
 
-from __future__ import annotations
-
 import base64
 import io
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Names groups of setups by the settings that they share, or that distinguish them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The words for what makes a night incomplete."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_reports.aggregates.history.shortfalls import Shortfall

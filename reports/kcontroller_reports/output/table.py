@@ -1,7 +1,5 @@
 """The one table type of a report. The page, the Markdown, summary.json and its schema are all derived from it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Renders the page's templates. Every string that a template prints is made printable and escaped."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import Any

@@ -5,8 +5,6 @@ Invalid content gives a message, never an exception.
 Only the runs that the page shows are read. No figure in a report depends on this file.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """The timeouts with which outages were measured, and whether clients with default settings can wait longer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from kcontroller_reports.aggregates.grouping import grouped

@@ -1,7 +1,5 @@
 """Plots one figure of a trend. The plot is small enough for a phone, so a wide page shows two side by side."""
 
-from __future__ import annotations
-
 import math
 
 from matplotlib.ticker import MaxNLocator

@@ -1,7 +1,5 @@
 """Checks that a cluster can do the work. Spark itself would wait forever, or fail late with a Java stack trace."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

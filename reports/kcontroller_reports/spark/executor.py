@@ -4,8 +4,6 @@ Each job has one task with a few specs (task.py), and a driver thread waits for 
 however often it retries, and only the driver writes under `out`. So a lost executor neither loses nor repeats a seed.
 """
 
-from __future__ import annotations
-
 import itertools
 import uuid
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Saves the runs that come back from Spark's workers on the driver, as run directories or as rows."""
 
-from __future__ import annotations
-
 import secrets
 from collections import Counter
 from collections.abc import Mapping

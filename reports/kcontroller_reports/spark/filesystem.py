@@ -4,8 +4,6 @@ Local operations use Python, so they need no Spark and leave no checksum files. 
 of the active Spark session, on the driver.
 """
 
-from __future__ import annotations
-
 import builtins
 import errno
 import os

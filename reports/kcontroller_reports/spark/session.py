@@ -1,7 +1,5 @@
 """One Spark session per command: an embedded one on loopback, one on a given master, or that of `spark-submit`."""
 
-from __future__ import annotations
-
 import logging
 import os
 import shutil

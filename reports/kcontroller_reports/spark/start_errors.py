@@ -1,7 +1,5 @@
 """Limits the time of Spark's start, and explains a failed start with the JVM's own error."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping

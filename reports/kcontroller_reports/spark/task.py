@@ -4,8 +4,6 @@ The runs execute in a child process, so a plugin that crashes or hangs gives the
 retry it. The child is kept for the next task, and dies with Spark's Python process.
 """
 
-from __future__ import annotations
-
 import socket
 import tempfile
 from collections.abc import Mapping, Sequence

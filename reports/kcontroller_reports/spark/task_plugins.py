@@ -1,7 +1,5 @@
 """The code that a task needs on a Spark worker: what must be installed there, and the local plugins that are sent."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib.metadata
 import importlib.util

@@ -10,8 +10,6 @@ A write has a unique id, which starts the name of each of its files. It takes th
 On a local disk, each of the first three steps is synced before the next, so a power failure is no worse than a kill.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

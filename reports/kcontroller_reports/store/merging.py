@@ -1,7 +1,5 @@
 """Adds the given runs to a store, and selects the rows for a report. Only narrow columns of older runs are read."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from pyspark.sql import DataFrame

@@ -4,8 +4,6 @@ the vector's keys. It never reads the expected values.
 Vectors whose inputs describe steps in prose are scenes (tests/fidelity/scenes).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

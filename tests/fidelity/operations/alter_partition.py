@@ -3,8 +3,6 @@
 Broker 1 leads t-0 with the ISR [1, 2]. Broker 3 is assigned and live; broker 4 is assigned and dead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

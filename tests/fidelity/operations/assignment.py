@@ -1,7 +1,5 @@
 """assignment and assignment_rack_aware: replica placement for new topics and added partitions."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product

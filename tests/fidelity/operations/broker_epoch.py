@@ -1,7 +1,5 @@
 """broker_epoch: how brokers and the controller use a registration's czxid to distinguish broker incarnations."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """controller_epoch_and_election: controller election, and fencing of a deposed controller."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """deletion: which topics are held back, which replicas are retried, and how broker responses are handled."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """leader_election: the leader that each strategy elects, and the resulting writes and requests."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 from typing import Any

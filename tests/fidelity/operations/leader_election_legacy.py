@@ -2,8 +2,6 @@
 (`offline@0.8.0`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

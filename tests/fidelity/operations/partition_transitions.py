@@ -1,7 +1,5 @@
 """partition_state_transitions: what the partition state machine allows, writes and sends."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """reassignment: adding and removing replicas, request validation, and the ZooKeeper state in each phase."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """replica_state_transitions: what the replica state machine allows, writes and sends."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """request_batch: the requests that a batch builds from its entries."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 

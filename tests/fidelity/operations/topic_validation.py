@@ -1,7 +1,5 @@
 """topic_validation: which topics are rejected before anything is written."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pytest_kcontroller.model.assignment import AssignmentError

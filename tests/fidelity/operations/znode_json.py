@@ -3,8 +3,6 @@
 An older Kafka's content must equal the current encoding without the keys added later, and must still be decodable.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 A vector's input keys select its scene. The scene returns the observed values under the vector's keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any

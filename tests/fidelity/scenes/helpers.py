@@ -1,7 +1,5 @@
 """Helpers for scenes: broker name mapping, common actions and state queries."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Scenes for the `reassignment` operation."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

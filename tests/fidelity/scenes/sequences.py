@@ -1,7 +1,5 @@
 """Scenes for the `integration_sequences` operation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The scene for `leader_election` vectors with records. Stubs store none, so the replicas are on the two nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import closing
 from typing import Any

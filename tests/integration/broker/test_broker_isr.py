@@ -3,8 +3,6 @@
 The controllers are scripts that speak the real protocol.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Brokers with several log directories: when one fails, the broker keeps running and those leaders move."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Awaitable, Callable

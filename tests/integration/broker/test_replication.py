@@ -1,7 +1,5 @@
 """Replicated partitions on simulated nodes, driven by raw requests. Node 0 is the controller and has no replica."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A broker's cache of topic configs, against the simulated ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from pathlib import Path

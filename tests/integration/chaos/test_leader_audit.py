@@ -1,7 +1,5 @@
 """The invariants about partition leaders hold for the real broker, and report bugs that are planted in it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`kcontroller conform` and `ControllerContract` on the simulated controller."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from copy import deepcopy

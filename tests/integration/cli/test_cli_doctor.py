@@ -1,7 +1,5 @@
 """`kcontroller doctor` reports each dependency that is removed as missing, with a way to fix it."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

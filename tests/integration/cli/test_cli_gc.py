@@ -1,7 +1,5 @@
 """`kcontroller gc` removes the resources of dead sessions and keeps those of running ones."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

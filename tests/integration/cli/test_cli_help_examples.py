@@ -1,7 +1,5 @@
 """The examples of each `--help` work when they are run in order in an empty directory."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

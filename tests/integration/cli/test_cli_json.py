@@ -1,7 +1,5 @@
 """With `--json`, stdout is one document of docs/cli.schema.json, and all other output goes to stderr."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

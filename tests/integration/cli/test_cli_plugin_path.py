@@ -1,7 +1,5 @@
 """`--plugin` finds a module in the current directory, whose files never shadow installed modules."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A distribution from `plugins new` installs, and passes the steps of its CI file."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What `campaign run` saves at its start and exit, and what it must still do for plugins."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Closed or unread standard streams do not change a command's exit status."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

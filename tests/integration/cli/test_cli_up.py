@@ -1,7 +1,5 @@
 """`kcontroller up` reports cluster events, and cleans up however it is stopped."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -3,8 +3,6 @@
 tests/data/applications/README.md describes the pairs.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

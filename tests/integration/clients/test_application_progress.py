@@ -1,7 +1,5 @@
 """A campaign waits for the progress of a consumer that prints nothing, and reads its sink with a command."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The records of third-party clients are checked, in tests and in campaigns."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import closing

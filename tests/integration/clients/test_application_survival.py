@@ -1,7 +1,5 @@
 """A campaign's Kafka client is the system under test: it must stay up, and produce again."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from dataclasses import replace

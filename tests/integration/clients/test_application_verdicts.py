@@ -3,8 +3,6 @@
 Each shape in the table returns the `expect` entry with which a campaign must reach the same verdict.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from concurrent.futures import ThreadPoolExecutor

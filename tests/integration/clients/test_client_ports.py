@@ -1,7 +1,5 @@
 """A broker that is down refuses a client's connection, unless the client is cut off from it."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

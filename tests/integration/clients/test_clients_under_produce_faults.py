@@ -1,7 +1,5 @@
 """Third-party producers meet rejected requests and dropped responses."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

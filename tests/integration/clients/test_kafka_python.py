@@ -1,7 +1,5 @@
 """kafka-python's admin client and kcat against one shared running cluster."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

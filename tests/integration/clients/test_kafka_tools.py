@@ -1,7 +1,5 @@
 """Kafka's own tools against a running cluster: those of 3.9.1 send requests, and those of 2.8.2 write znodes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """InitProducerId and FindCoordinator on simulated nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

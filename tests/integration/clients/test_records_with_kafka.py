@@ -1,7 +1,5 @@
 """Records between this project and Apache Kafka: Kafka's followers, and reading its codecs and transactions."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What built-in nodes cannot serve is named in the history, in a failed test's output and in a run's notes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Client requests for metadata, configs, elections and reassignments, and requests with random field values."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from pathlib import Path

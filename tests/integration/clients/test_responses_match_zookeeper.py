@@ -1,7 +1,5 @@
 """Every successful response to a client was in ZooKeeper when it was sent, whatever faults hit the nodes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The same requests get the same responses from a built-in node and from a broker of Kafka 3.9.1."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

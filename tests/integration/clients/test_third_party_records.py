@@ -1,7 +1,5 @@
 """kafka-python, confluent-kafka, kcat and Kafka's Java producer write to and read from one running cluster."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import socket

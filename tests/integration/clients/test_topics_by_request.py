@@ -1,7 +1,5 @@
 """CreateTopics, DeleteTopics and CreatePartitions: validation, writes and response timing."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

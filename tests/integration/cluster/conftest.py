@@ -1,7 +1,5 @@
 """Fixtures that run a script on every registered backend, in the way a campaign does."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass

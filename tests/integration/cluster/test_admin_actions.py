@@ -1,7 +1,5 @@
 """Admin actions on a running simulated cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The harness does not use a ZooKeeper server that lags or is cut off."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

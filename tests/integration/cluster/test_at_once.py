@@ -1,7 +1,5 @@
 """Concurrent calls on a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """A cluster counts as converged only when no further change is pending."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Node disks on every backend: a failed disk keeps its data, and a wiped one is empty."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Stopping a cluster on a full disk loses the exported logs, but leaves nothing running."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

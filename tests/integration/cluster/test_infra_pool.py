@@ -1,7 +1,5 @@
 """The next cluster reuses ZooKeeper and the proxies only if they could be reset completely."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """The proxies between the nodes of a cluster and to ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,7 +1,5 @@
 """Simulated and real clusters reject an invalid call with the same message."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Nodes connect only to proxies, so they cannot bypass a link fault."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """With a ZooKeeper ensemble, each node reaches every server through a separate proxy."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller import Chaos, KCluster

@@ -1,7 +1,5 @@
 """Faults work with the basic cluster interface alone, without node reports, as they must for Apache Kafka."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NoReturn

@@ -1,7 +1,5 @@
 """The session that the `sim` backend reports for a node belongs to the node's current process."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

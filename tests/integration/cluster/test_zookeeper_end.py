@@ -1,7 +1,5 @@
 """When ZooKeeper exits unexpectedly, waiting callers get an error instead of hanging."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

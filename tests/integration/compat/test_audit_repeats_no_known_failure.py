@@ -1,7 +1,5 @@
 """A campaign that expects a mutant's damage does not fail because the audit reports the wrong step too."""
 
-from __future__ import annotations
-
 import re
 from datetime import date, timedelta
 from pathlib import Path

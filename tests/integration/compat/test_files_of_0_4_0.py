@@ -1,7 +1,5 @@
 """The other files in the archive of release 0.4.0 give the results that they gave then."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

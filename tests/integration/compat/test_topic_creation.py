@@ -1,7 +1,5 @@
 """New runs create many topics concurrently. Whatever repeats a run creates them as that run did."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

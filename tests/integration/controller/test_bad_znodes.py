@@ -4,8 +4,6 @@ No content may crash a node, leave the cluster without a controller, or keep an 
 led.
 """
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Runs the controller benchmarks, so that they do not break unnoticed."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

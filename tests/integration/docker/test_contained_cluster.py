@@ -1,7 +1,5 @@
 """Fixtures and campaigns work with nodes in containers, and leave nothing in the engine however they end."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Each containerized node has its own disk, which can be filled or wiped and survives restarts."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

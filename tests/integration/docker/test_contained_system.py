@@ -1,7 +1,5 @@
 """Faults and evidence work for a user's program that runs in the user's own image."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io

@@ -1,7 +1,5 @@
 """Nodes in containers can have large ids and racks."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

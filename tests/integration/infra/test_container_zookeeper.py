@@ -1,7 +1,5 @@
 """ZooKeeper in a container: failures are explained, and nothing outlives its owner."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

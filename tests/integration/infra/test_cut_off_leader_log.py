@@ -1,7 +1,5 @@
 """A real leader is cut off from its peers. The transactions that are read from the logs must match the servers' data."""
 
-from __future__ import annotations
-
 from itertools import chain
 
 import pytest

@@ -1,7 +1,5 @@
 """A Deadline does not count the time that a process waits for a CPU."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

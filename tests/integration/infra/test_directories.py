@@ -1,7 +1,5 @@
 """A temporary directory is removed however its owner exits, whether or not a child uses it."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

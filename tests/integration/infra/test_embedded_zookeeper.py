@@ -1,7 +1,5 @@
 """Starting the embedded ZooKeeper, and the errors if Java or its jars are unusable."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shlex

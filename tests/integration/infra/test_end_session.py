@@ -1,7 +1,5 @@
 """A second client closes a session, even while the owner competes for it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

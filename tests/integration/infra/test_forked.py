@@ -1,7 +1,5 @@
 """A program forked from the fork server is indistinguishable from a new process."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

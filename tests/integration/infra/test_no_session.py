@@ -1,7 +1,5 @@
 """Diagnosing a server that grants no session: unreachable, full, TLS-only, silent, or not ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import ssl

@@ -1,7 +1,5 @@
 """Choosing the toxiproxy server, and how a run records the choice."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A standalone server that has opened its port but not its database leaves connections open (ZOOKEEPER-5051)."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Supervised processes die with their owner and report their exit status."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import json

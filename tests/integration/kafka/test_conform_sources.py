@@ -1,7 +1,5 @@
 """`kcontroller conform` on each source of Kafka-compatible nodes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 

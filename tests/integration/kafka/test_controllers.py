@@ -1,7 +1,5 @@
 """With `controllers`, a team's selector leads Apache Kafka's brokers."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

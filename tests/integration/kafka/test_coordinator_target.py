@@ -1,7 +1,5 @@
 """The target `coordinator-of:GROUP` needs Kafka's brokers. test_kafka_features.py has its test in CI on those."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """On the `kafka` backend, `kcluster` runs Apache Kafka brokers with the same faults, waits and invariants."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Groups, transactions and compaction work through the loss of a broker, and Kafka's settings reach the brokers."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`builtin:fencing` finds KAFKA-6082 in a release that has the bug, and shows the rejected write in one that does not."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

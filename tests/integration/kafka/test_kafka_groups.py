@@ -1,7 +1,5 @@
 """Three client libraries consume with a group through the loss of its coordinator, and lose nothing."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

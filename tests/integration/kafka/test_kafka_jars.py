@@ -1,7 +1,5 @@
 """The release cache, with a script in place of Maven: each release is downloaded once and appears atomically."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

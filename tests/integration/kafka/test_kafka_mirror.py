@@ -1,7 +1,5 @@
 """jgo fetches a Kafka release and ZooKeeper, without Maven, from a small mirror on loopback."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import hashlib

@@ -1,7 +1,5 @@
 """The commands of the page "Change a real cluster" are safe on a cluster that is busy, changing or partly down."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

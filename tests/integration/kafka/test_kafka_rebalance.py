@@ -1,7 +1,5 @@
 """Kafka's own tools feed `kcontroller rebalance` and execute its plan."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

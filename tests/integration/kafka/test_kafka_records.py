@@ -1,7 +1,5 @@
 """The record clients work against Apache Kafka's brokers as they do against the built-in nodes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Error handling and cleanup of the `kafka_release` fixture."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

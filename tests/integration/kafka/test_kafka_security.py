@@ -1,7 +1,5 @@
 """Three client libraries and Kafka's Java tools use each security protocol, through faults on their broker."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from concurrent.futures import ThreadPoolExecutor, wait

@@ -1,7 +1,5 @@
 """Faults really affect nodes that come from a command or an image, and a node that they cannot affect is rejected."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shlex

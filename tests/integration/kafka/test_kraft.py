@@ -1,7 +1,5 @@
 """Kafka 4 through the fixtures and in campaigns. tests/unit/chaos/test_kraft_history.py needs no broker."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from contextlib import closing

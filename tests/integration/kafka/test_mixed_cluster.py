@@ -1,7 +1,5 @@
 """A Kafka 3.9.1 broker among three built-in nodes. Each side takes turns as the controller of the other."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

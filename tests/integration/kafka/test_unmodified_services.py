@@ -1,7 +1,5 @@
 """Services that print no steps get the right verdict. tests/data/services/README.md describes them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shutil

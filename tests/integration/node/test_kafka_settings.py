@@ -1,7 +1,5 @@
 """Every supported Kafka setting has an effect: the same script runs with and without it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable
 from functools import partial

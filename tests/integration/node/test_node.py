@@ -1,7 +1,5 @@
 """Real node processes on a real ZooKeeper, without proxies."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

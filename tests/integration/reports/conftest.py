@@ -1,7 +1,5 @@
 """The Spark session of this folder. A test that starts a session in its own process belongs in ../spark."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

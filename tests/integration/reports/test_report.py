@@ -1,7 +1,5 @@
 """`kcontroller report` on real Spark: exact values, damaged and hostile input, and cleanup."""
 
-from __future__ import annotations
-
 import dataclasses
 import errno
 import json

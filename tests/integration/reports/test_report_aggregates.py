@@ -3,8 +3,6 @@
 Each table has runs in a second setup, and in a campaign with a similar name, which must stay in their own rows.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 from dataclasses import astuple

@@ -1,7 +1,5 @@
 """The first screen of several campaigns, in the terminal, in Markdown and on the page."""
 
-from __future__ import annotations
-
 import gzip
 import html
 import json

@@ -1,7 +1,5 @@
 """History and coverage on real Spark: new failures, flaky seeds, trends and their limits."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Callable, Iterable, Iterator

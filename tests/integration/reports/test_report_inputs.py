@@ -1,7 +1,5 @@
 """Run rows are the same whether the driver, the executors or Spark's file sources read the runs."""
 
-from __future__ import annotations
-
 import gzip
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The report of a hostile history, as files and in a real browser. Markup is displayed, never interpreted."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """Recomputes figures of a report in plain Python, from the files of real runs and without the report's code."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter, defaultdict

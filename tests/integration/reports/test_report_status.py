@@ -1,7 +1,5 @@
 """A report judges the shards of a night together, on real runs."""
 
-from __future__ import annotations
-
 from xml.etree import ElementTree
 
 import pytest

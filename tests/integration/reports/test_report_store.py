@@ -1,7 +1,5 @@
 """The report store on real Spark: adding runs, duplicates, kills, concurrent writers and damage."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

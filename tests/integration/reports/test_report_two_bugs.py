@@ -1,7 +1,5 @@
 """A selector gets two bugs on successive nights. Then an edit of its campaign file fixes one, and one hides the other."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """`builtin:NAME` works wherever a campaign file does, however the package is installed."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Campaign files as pytest items. Each test runs pytest on a separate project, in a subprocess."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """A campaign's verdict as the outcome of a pytest item. Each session starts a worker process, so it has several runs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.campaign_texts import EXPECTED, HEAD, HOLDS, SIM, VIOLATES

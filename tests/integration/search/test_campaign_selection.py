@@ -1,7 +1,5 @@
 """Which campaigns and seeds become pytest items, and which uses of the `chaos` marker are errors. No campaign runs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.campaign_texts import HEAD

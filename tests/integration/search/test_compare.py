@@ -1,7 +1,5 @@
 """`compare` and `kcontroller compare` on simulated clusters, and their results in the report."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

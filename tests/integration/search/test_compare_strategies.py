@@ -1,7 +1,5 @@
 """`kcontroller compare` with a plugin whose strategies only seem better, and which adds figures."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

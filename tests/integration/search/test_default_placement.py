@@ -1,7 +1,5 @@
 """The default placement uses racks if every broker has one, and a stored run keeps the placement that it had."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

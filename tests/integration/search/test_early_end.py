@@ -1,7 +1,5 @@
 """A try of `shrink` stops once it has violated the invariant, and the result is that of whole runs."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterable
 from dataclasses import replace
 from pathlib import Path

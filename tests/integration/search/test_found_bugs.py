@@ -1,7 +1,5 @@
 """The shrunk schedules of bugs that a hunt found in the built-in nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

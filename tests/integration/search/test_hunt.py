@@ -1,7 +1,5 @@
 """`kcontroller hunt`: workers simulate seeds, and failing runs are rerun, kept and explained."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

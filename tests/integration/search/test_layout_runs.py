@@ -1,7 +1,5 @@
 """Runs on a cluster from a layout, with sparse ids and racks."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

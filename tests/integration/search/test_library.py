@@ -1,7 +1,5 @@
 """The public API of `kcontroller_chaos.search`, with simulated runs."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import itertools

@@ -1,7 +1,5 @@
 """A hunt shrinks its finding, and writes a pytest file that works in any project."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

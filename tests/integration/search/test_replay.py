@@ -1,7 +1,5 @@
 """`kcontroller replay`, and the sharding and time limit of `campaign run`."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """How a simulated replay reports that it differs from its original."""
 
-from __future__ import annotations
-
 import gc
 import json
 import re

@@ -1,7 +1,5 @@
 """`kcontroller shrink`: removes unnecessary actions from a run, in simulation and on real nodes."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

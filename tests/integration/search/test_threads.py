@@ -1,7 +1,5 @@
 """Runs in different threads of one process do not affect each other."""
 
-from __future__ import annotations
-
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor

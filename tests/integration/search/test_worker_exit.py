@@ -1,7 +1,5 @@
 """No worker outlives an interrupted or killed parent. These tests run on all systems."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

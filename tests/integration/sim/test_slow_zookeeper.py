@@ -1,7 +1,5 @@
 """Simulated ZooKeeper latency has the same effect as on kazoo: first the connection is lost, then the session."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The contract of the real ZooKeeper servers, embedded or in a container."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Awaitable, Callable

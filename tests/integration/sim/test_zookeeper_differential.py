@@ -1,7 +1,5 @@
 """The simulated ZooKeeper against the real one: the same random programs must give equal transcripts."""
 
-from __future__ import annotations
-
 import asyncio
 import difflib
 import os

@@ -1,7 +1,5 @@
 """A standalone Spark cluster and HDFS. Each lasts for one test module."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Reports on a real standalone cluster and a real HDFS."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import shlex

@@ -1,7 +1,5 @@
 """A JVM that Spark launches maps the cached class archive. A JVM rejects an unsuitable one silently."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """`SparkExecutor` and `--executor spark` in local mode, with one Spark session."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """A hunt on a real standalone Spark cluster that loses a worker."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Spark starts in an unusual environment, or the command shows why not."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Link faults between nodes that find each other at advertised addresses."""
 
-from __future__ import annotations
-
 import json
 import socket
 import sys

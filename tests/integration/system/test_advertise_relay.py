@@ -1,7 +1,5 @@
 """The advertise relay by itself, and how it finds the source of a connection."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

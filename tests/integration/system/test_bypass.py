@@ -1,7 +1,5 @@
 """A link fault is not observed while the nodes of a user's program connect around its proxy."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

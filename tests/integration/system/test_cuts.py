@@ -1,7 +1,5 @@
 """A service without timeouts learns nothing across a cut link, and a short cut does not close its connections."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from pathlib import Path

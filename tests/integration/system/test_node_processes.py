@@ -1,7 +1,5 @@
 """A node is all of its processes, including one that double-forks and calls setsid."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The example of docs/examples/patroni, with unmodified Patroni from the virtual environment KC_TEST_PATRONI."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

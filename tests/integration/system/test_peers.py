@@ -1,7 +1,5 @@
 """Faults on the links between the nodes of a user's program, and the relay that lets the harness observe them."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """One process of a program, without ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Starting a real service: templates, named ports, `{dir}`, and readiness by URL or command."""
 
-from __future__ import annotations
-
 import asyncio
 import stat
 import sys

@@ -1,7 +1,5 @@
 """A program that runs as `user`, without ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

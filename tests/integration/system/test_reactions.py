@@ -1,7 +1,5 @@
 """An applied fault is observed however a user's program reacts, and a fault that was not applied is not."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """The reference service's own part of a failover, computed from built work files."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.reference_failovers import Fault, measure_own_delay

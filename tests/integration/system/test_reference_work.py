@@ -1,7 +1,5 @@
 """The truth about the reference service, computed from built work files."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A real service that keeps crashing under `respawn = true`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

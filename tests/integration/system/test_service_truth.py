@@ -1,7 +1,5 @@
 """Verdicts on the reference service agree with the work that it really did."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """A lagging follower of a real ensemble exposes a service that acts on a stale read."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

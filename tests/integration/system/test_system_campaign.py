@@ -1,7 +1,5 @@
 """Campaigns on a small kazoo program, run from the command line with a real ZooKeeper and real proxies."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

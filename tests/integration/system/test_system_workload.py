@@ -1,7 +1,5 @@
 """`system.workload(...)`: a user's client in a test."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import shlex

@@ -1,7 +1,5 @@
 """The invariants on writes and deadlines, for a real service whose leader is cut off from ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

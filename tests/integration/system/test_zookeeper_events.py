@@ -1,7 +1,5 @@
 """Triggers on znodes, the target `server-of:` and `zookeeper_wipe`, with a user's program on a real ZooKeeper."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The client and server over real sockets: ordering, reconnection, rejected requests and interoperability."""
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Awaitable, Callable

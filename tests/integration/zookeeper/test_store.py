@@ -1,7 +1,5 @@
 """Store on a real ZooKeeper: chunking, fencing, lost responses, and watches across reconnections."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager

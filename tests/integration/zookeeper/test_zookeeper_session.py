@@ -1,7 +1,5 @@
 """KazooSession on a real ZooKeeper: delivery order, session identity, and connection loss in every phase."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import gc

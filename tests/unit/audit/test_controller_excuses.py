@@ -1,7 +1,5 @@
 """Each excuse of the invariants about controller requests and responses, on both sides of its border."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.wire import messages as m

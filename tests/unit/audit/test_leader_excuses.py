@@ -1,7 +1,5 @@
 """Each excuse of the invariants about leaders, on both sides of its border."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.audit.leader import offsets

@@ -1,7 +1,5 @@
 """Each excuse of the invariants about logs and followers, on both sides of its border."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.effects import Exit, Halt, LinkCut, LinkDelay, Pause

@@ -1,7 +1,5 @@
 """How a broker applies controller requests, following ReplicaManager and Partition of Kafka 3.9."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A partition's log in its log directory: the format, producers, flushing, stale logs and disk faults."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable

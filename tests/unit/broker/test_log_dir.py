@@ -1,7 +1,5 @@
 """A broker's checkpoint files, in Kafka's format, and the handling of log directory failures."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from functools import partial

@@ -1,7 +1,5 @@
 """Compares a log with a list of batches after random operations, on the simulated and the real disk."""
 
-from __future__ import annotations
-
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path

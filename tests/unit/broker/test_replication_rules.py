@@ -1,7 +1,5 @@
 """The rules for a follower's lag and for joining the ISR."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Admin actions as campaign entries, as generator output and as methods of kcluster."""
 
-from __future__ import annotations
-
 import json
 import random  # noqa: TID251 - any stream will do
 from pathlib import Path

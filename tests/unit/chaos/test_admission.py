@@ -1,7 +1,5 @@
 """A node's own report of its ZooKeeper connection overrides the proxy's view."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.runner.admission import reports_disconnected

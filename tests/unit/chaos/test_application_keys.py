@@ -1,7 +1,5 @@
 """The keys with which a campaign feeds and checks an unmodified application."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The backend registry, which answers without importing or starting a backend."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from pathlib import Path

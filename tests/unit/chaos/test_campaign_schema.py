@@ -1,7 +1,5 @@
 """The published JSON schema accepts every valid campaign file."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import tomllib

@@ -1,7 +1,5 @@
 """Topic names that the cluster would reject are rejected when the file is loaded."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Node ids, racks and explicit replicas in campaign files."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.admin.reassign import Reassign

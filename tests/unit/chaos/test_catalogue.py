@@ -1,7 +1,5 @@
 """Plugin faults and invariants are validated when loaded, and their failures are contained afterwards."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable

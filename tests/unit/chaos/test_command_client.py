@@ -1,7 +1,5 @@
 """How the harness follows the output of a client's process."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 

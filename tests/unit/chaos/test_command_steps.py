@@ -1,7 +1,5 @@
 """The steps that a `command` workload prints, and the keys of its entry."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A campaign whose faults could never run or be observed is rejected, with line and key, before anything starts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The key `controllers` and its option: what a campaign may then do, and what is rejected before the start."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

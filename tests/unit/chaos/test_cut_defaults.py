@@ -1,7 +1,5 @@
 """Campaigns cut links without a reset. The schedules of earlier releases, which lack the key, keep the reset."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.campaign.actions import Action

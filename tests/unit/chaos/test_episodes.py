@@ -1,7 +1,5 @@
 """The generator's `episodes` and `quiet_s`, and the crash points of the data plane."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A long heal timeout, as for a restart, does not delay the cancellation of a run."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 from typing import cast

@@ -1,7 +1,5 @@
 """`[generator]` is a pure function of the seed and respects its limits."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from itertools import pairwise

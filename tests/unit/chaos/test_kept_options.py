@@ -1,7 +1,5 @@
 """An override that names the campaign's own plugin keeps the options of the file."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

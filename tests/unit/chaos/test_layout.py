@@ -1,7 +1,5 @@
 """Parsing layout files, and expanding them into a campaign."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Every valid or generated link fault is observed within its `within_s`, on simulated links in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields
 from itertools import product

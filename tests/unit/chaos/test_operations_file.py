@@ -1,7 +1,5 @@
 """Writing and reading operations.jsonl."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A run has an overall timeout, and its error names the unfinished actions."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """`[system]` in a campaign file: what a user's program supports, and what needs built-in nodes."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

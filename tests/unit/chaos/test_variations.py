@@ -1,7 +1,5 @@
 """`[vary]`: each seed merges one option of each group into the campaign."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from dataclasses import replace

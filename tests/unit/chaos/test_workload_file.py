@@ -1,7 +1,5 @@
 """Client workloads in a campaign file, and the workload classes of plugins."""
 
-from __future__ import annotations
-
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path

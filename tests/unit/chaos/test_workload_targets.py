@@ -1,7 +1,5 @@
 """The target `workload:ID` in campaign files, schedules and the analysis."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

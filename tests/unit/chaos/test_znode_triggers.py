@@ -1,7 +1,5 @@
 """Triggers on znodes, the target `server-of:` and `zookeeper_wipe`: matching, validation and a simulated run."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

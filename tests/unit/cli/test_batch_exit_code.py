@@ -1,7 +1,5 @@
 """The exit code of a batch, and what it prints if an error or Ctrl-C ends it early."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """How many jobs `hunt` and `campaign run` use by default, and that their results do not depend on the number."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator, Iterable
 from contextlib import nullcontext

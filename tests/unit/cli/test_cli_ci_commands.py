@@ -1,7 +1,5 @@
 """No text of a user becomes a command for the CI service that reads the output."""
 
-from __future__ import annotations
-
 import io
 import re
 

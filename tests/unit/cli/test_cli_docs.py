@@ -1,7 +1,5 @@
 """docs/3-reference/cli.md documents every command with an example, and a docstring every key of a view file."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -1,7 +1,5 @@
 """Each command's `--help` has examples that it accepts, and lists its exit statuses."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """The defaults of `kcontroller hunt`, and its last lines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """The command line turns every error into one message and an exit status."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

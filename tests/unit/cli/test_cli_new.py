@@ -1,7 +1,5 @@
 """`campaign new` and `plugins new` write valid files, and never damage existing ones."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shlex

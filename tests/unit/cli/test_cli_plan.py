@@ -1,7 +1,5 @@
 """`kcontroller campaign plan` prints a seed's schedule as a table or as JSON."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`kcontroller plugins check` runs a contract."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Plugin options on the command line, and in the commands that reproduce a run."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

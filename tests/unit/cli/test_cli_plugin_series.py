@@ -1,7 +1,5 @@
 """`kcontroller plugins check` shows a strategy's effect, which never changes its status."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`kcontroller plugins list` lists every plugin and diagnoses broken ones."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a run records about its batch, its commit and its CI job."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`kcontroller rebalance`: its inputs, its plan, and what it does when the strategy fails."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

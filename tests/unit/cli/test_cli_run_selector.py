@@ -1,7 +1,5 @@
 """`kcontroller run-selector` calls a selector on a partition that a JSON file describes."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """For a damaged run directory, `replay` and `shrink` name the file and the problem, and run nothing."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Whatever a command or its campaign file declares is used, or named once in a note."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

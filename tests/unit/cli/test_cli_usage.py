@@ -1,7 +1,5 @@
 """A command passes only if its runs used the campaigns, plugins, invariants and limits that the user named."""
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import replace

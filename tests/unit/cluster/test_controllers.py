@@ -1,7 +1,5 @@
 """The setting `controllers`: ids, rejections before the start, and the comparison with a Kafka broker's Metadata."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

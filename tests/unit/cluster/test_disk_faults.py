@@ -1,7 +1,5 @@
 """Failing and repairing a real directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

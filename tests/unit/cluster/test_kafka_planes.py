@@ -1,7 +1,5 @@
 """Kafka releases before 2.2 have no data links, and a campaign that needs them is rejected before it starts."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos import backends

@@ -1,7 +1,5 @@
 """Tracking a node's sessions from the events on its link."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from pytest_kcontroller.cluster.network.session_relays import LinkSessions

@@ -1,7 +1,5 @@
 """The node image contains what a node imports and what the project asks for."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Finding the winning child among the znode names that lock and election recipes use."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.cluster.owners import lowest_sequential

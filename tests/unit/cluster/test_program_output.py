@@ -1,7 +1,5 @@
 """JSON objects that a program prints become events, and other output is harmless."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Parsing a program's `ports`, `templates` and `ready`."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Attributes the ends of connections to nodes."""
 
-from __future__ import annotations
-
 import os
 import socket
 

@@ -1,7 +1,5 @@
 """A request must agree with ZooKeeper, and a race excuses only what it can cause."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 

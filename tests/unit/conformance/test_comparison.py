@@ -1,7 +1,5 @@
 """A deliberate difference passes on either side, and excuses nothing beyond its cause."""
 
-from __future__ import annotations
-
 import tempfile
 from copy import deepcopy
 from functools import cache

@@ -1,7 +1,5 @@
 """A change to any field of a controller's requests is reported, unless `conform` lists the field as not compared."""
 
-from __future__ import annotations
-
 import tempfile
 from copy import deepcopy
 from dataclasses import fields, is_dataclass, replace

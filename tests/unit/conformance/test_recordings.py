@@ -1,7 +1,5 @@
 """Reading, saving and generating scenarios."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """The `box` fixture for tests of controller events and state machines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Request batches, in cases that Kafka's own tests (tests/fidelity) do not cover."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

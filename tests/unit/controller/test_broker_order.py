@@ -1,7 +1,5 @@
 """The order in which the replica state machine visits brokers, as recorded from Kafka (scenario 1032)."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """The controller election, when it races with another node's."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.controller.candidacy import ElectedEpoch, register_controller

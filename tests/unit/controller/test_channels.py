@@ -1,7 +1,5 @@
 """The controller's channels to brokers, on a simulated network."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

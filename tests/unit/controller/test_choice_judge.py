@@ -1,7 +1,5 @@
 """The controller judges each result of a chosen selector, and obeys it as before."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

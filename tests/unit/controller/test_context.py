@@ -1,7 +1,5 @@
 """Every index of the context against a recount, after random operations."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

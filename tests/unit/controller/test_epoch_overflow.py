@@ -1,7 +1,5 @@
 """Epochs wrap around at the int32 limit, as in Kafka, and no node fails."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, encode_controller_epoch

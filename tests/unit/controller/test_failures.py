@@ -1,7 +1,5 @@
 """How an exception affects an event, the term and the node (controller.failures)."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -3,8 +3,6 @@
 Broker 1 leads t-0 with ISR [1, 2], leader epoch 5 and partition epoch 7. Broker 3 is assigned and dead.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

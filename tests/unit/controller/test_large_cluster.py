@@ -1,7 +1,5 @@
 """A cluster with more partitions than fit into one request or one event loop iteration."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Iterator

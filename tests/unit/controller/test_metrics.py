@@ -1,7 +1,5 @@
 """The controller's metrics. Sources: kafka.controller.KafkaController, ControllerContext.hasPreferredLeader."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.model.cluster import LeaderAndIsr

@@ -1,7 +1,5 @@
 """The trace of events and transitions that guides a hunt."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.controller.probe import tracing
 
 

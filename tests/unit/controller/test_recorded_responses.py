@@ -1,7 +1,5 @@
 """The history records a new leader when it responds to LeaderAndIsr."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.wire.errors import ErrorCode
 from tests.tools.controller_box import ControllerBox
 

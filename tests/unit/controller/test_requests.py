@@ -1,7 +1,5 @@
 """Admin requests as they are on the wire. Source: kafka.server.KafkaApis (3.9)."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.wire.errors import ErrorCode

@@ -1,7 +1,5 @@
 """The controller records a selector's calls, and the partitions that an `offline` selector wrongly left leaderless."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

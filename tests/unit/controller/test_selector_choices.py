@@ -1,7 +1,5 @@
 """Validation and isolation of a plugin selector's choices. In each test, broker 1 of 1, 2 and 3 dies."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from typing import Any

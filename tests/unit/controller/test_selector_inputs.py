@@ -1,7 +1,5 @@
 """The controller fetches the log ends and topic configs that a selector declares. In each test, broker 1 dies."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A plugin selector that hangs is replaced by the default selector for the rest of the term."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading

@@ -1,7 +1,5 @@
 """The previous leader, racks and assignment that a selector sees."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

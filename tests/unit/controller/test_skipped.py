@@ -1,7 +1,5 @@
 """The controller reports each znode that it skips, once."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

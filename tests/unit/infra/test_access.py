@@ -1,7 +1,5 @@
 """ZooKeeper credentials and framing."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

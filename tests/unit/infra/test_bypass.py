@@ -1,7 +1,5 @@
 """Bypass detection, with scripted responses from ZooKeeper."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any

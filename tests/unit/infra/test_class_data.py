@@ -1,7 +1,5 @@
 """Class-data archives are cached for later JVMs of the same kind."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

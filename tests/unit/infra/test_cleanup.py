@@ -1,7 +1,5 @@
 """`stop_all` stops every component and reports every failure."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Parsing four-letter words, with output from ZooKeeper 3.9."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.infra.zookeeper.four_letter_words import (

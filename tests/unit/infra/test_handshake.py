@@ -1,7 +1,5 @@
 """Parsing the ConnectResponse from relayed traffic."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

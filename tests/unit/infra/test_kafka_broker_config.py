@@ -1,7 +1,5 @@
 """Which settings and releases the backend with Apache Kafka brokers takes, in markers, campaigns and options."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The Maven artifacts of each Kafka release, and the main classes of its tools."""
 
-from __future__ import annotations
-
 import asyncio
 import xml.etree.ElementTree as ElementTree
 import zipfile

@@ -1,7 +1,5 @@
 """`kafka_release` names a release, jars, an image or a command, which is examined before anything starts."""
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A reserved port is never handed out, but can be bound explicitly."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import socket

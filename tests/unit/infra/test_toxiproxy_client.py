@@ -1,7 +1,5 @@
 """The client of a toxiproxy server."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Which round-trip times prove a delay."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import nullcontext
 

@@ -1,7 +1,5 @@
 """Validation of an assignment strategy's result."""
 
-from __future__ import annotations
-
 import pickle
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The message and base classes of WaitTimeoutError."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

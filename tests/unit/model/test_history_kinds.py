@@ -1,7 +1,5 @@
 """Every history event kind has a matching class name and documented fields."""
 
-from __future__ import annotations
-
 import json
 from typing import Annotated, get_origin, get_type_hints
 

@@ -1,7 +1,5 @@
 """The declared Kafka settings match the code that reads them, and invalid settings get helpful errors."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from pathlib import Path

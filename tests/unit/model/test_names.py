@@ -1,7 +1,5 @@
 """Topic names and server addresses."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.model.cluster import Address

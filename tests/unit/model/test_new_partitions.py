@@ -1,7 +1,5 @@
 """Checks of new topics and partitions that Kafka's own tests (tests/fidelity) do not cover."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError

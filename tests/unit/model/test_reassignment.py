@@ -1,7 +1,5 @@
 """How a reassignment changes a partition's replicas. The examples come from Kafka's ControllerContextTest."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The topic configs and throttles match Kafka 3.9.1's definitions, and invalid ones get helpful errors."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`topology_of` normalises node ids and racks, and rejects invalid ones."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.model.topology import MAX_NODE_ID, Topology, TopologyError, topology_of

@@ -1,7 +1,5 @@
 """A node collects garbage between event loop iterations, and freezes long-lived objects."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

@@ -1,7 +1,5 @@
 """Node settings are validated before anything starts, and errors name the key."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Who places the replicas after each way in which a strategy's call can end, and what is recorded in which order."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """A contract and the environment get notes on close misspellings and invalid values, and on nothing else."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Entry points are cached, and the cache is never stale."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

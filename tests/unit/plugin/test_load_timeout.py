@@ -1,7 +1,5 @@
 """If a plugin hangs while it is loaded, the command exits and names the line where it was stuck."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Each result of a chosen strategy is judged, without another call or draw."""
 
-from __future__ import annotations
-
 from dataclasses import asdict, replace
 from unittest.mock import Mock
 

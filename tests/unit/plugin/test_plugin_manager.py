@@ -1,7 +1,5 @@
 """Plugins are found, validated and selected by name. Every mistake is a usage error that names it."""
 
-from __future__ import annotations
-
 import sys
 import types
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The example plugins `least-loaded`, `same-rack` and `capacity-weighted`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from math import inf, nan
 from typing import Any

@@ -1,7 +1,5 @@
 """`fewest-moves` stays within bounds that are computed here from the placements alone."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, permutations

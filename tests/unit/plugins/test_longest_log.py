@@ -1,7 +1,5 @@
 """The selector `longest-log`, and the log ends in builders, view files and the contract."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

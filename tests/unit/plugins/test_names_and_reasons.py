@@ -1,7 +1,5 @@
 """Selectors that declare their reasons, and plugins that use the name of a built-in example."""
 
-from __future__ import annotations
-
 import sys
 from types import ModuleType
 

@@ -1,7 +1,5 @@
 """The built-in selectors, in cases that Kafka's own tests (tests/fidelity) do not cover."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_plugins import RankingSelector, builtin_selector

@@ -1,7 +1,5 @@
 """Which reports have a table of campaigns, and how it fits a terminal."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A failure closes when it is fixed, and only then: uncommitted edits, excused seeds and renamed copies of a campaign."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

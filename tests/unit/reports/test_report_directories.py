@@ -1,7 +1,5 @@
 """Permissions on a report's input and output directories, and the replacement of an older report."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from collections.abc import Iterator

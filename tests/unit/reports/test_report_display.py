@@ -1,7 +1,5 @@
 """How a report labels commit ranges, counts and setups, and how the page shows text."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Episodes of failures: examples, and generated histories against a reference that looks at single runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Labels in a timeline's fault lane do not overlap, and accessible labels have no control characters."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

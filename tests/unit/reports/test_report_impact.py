@@ -1,7 +1,5 @@
 """The first screen's outages and lost records, in the terminal, in Markdown and on the page."""
 
-from __future__ import annotations
-
 import html
 import json
 import math

@@ -1,7 +1,5 @@
 """Missing runs: which jobs form a batch, which runs it lacks, and why."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from io import BytesIO
 from xml.etree import ElementTree

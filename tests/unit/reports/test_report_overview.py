@@ -1,7 +1,5 @@
 """The first screen of a report: current and past failures, the command that reproduces each, and the size limits."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

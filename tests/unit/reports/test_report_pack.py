@@ -1,7 +1,5 @@
 """`kcontroller pack` and the shard summary format, without Spark."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The page's pictures show what failed, tell names apart, and say what they leave out."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

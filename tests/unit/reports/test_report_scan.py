@@ -1,7 +1,5 @@
 """Finding run directories and reporting damage, without Spark."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

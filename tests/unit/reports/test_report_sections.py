@@ -1,7 +1,5 @@
 """The hook `kcontroller_report_sections`, with rows as tables. test_report_page.py passes real DataFrames."""
 
-from __future__ import annotations
-
 import base64
 import re
 import sys

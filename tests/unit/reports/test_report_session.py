@@ -1,7 +1,5 @@
 """Spark's errors become one-line environment failures."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Locations, and the options of `kcontroller report` that are rejected before Spark starts."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

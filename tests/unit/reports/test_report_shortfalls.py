@@ -1,7 +1,5 @@
 """What makes the latest night incomplete, and how the report shows it."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

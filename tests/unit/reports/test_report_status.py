@@ -1,7 +1,5 @@
 """The head of a report: the verdict of the last tested commit, and which failures are current, new or past."""
 
-from __future__ import annotations
-
 from dataclasses import fields, replace
 
 import pytest

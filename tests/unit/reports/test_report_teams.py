@@ -1,7 +1,5 @@
 """The history of failures against generated teams whose bugs are known, and the flags that tell configurations apart."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """timeline.json and recovery times, computed from small histories."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import xml.etree.ElementTree as ElementTree

@@ -1,7 +1,5 @@
 """The rule that flags a change in a trend, and the words and sections for a report's history."""
 
-from __future__ import annotations
-
 import dataclasses
 import random  # noqa: TID251
 import statistics

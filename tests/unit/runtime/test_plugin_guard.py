@@ -1,7 +1,5 @@
 """Guarded calls of plugin code that returns, raises or hangs."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

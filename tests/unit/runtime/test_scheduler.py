@@ -1,7 +1,5 @@
 """The virtual-time scheduler, tested with small `async def main(runtime)` programs that also run on the real clock."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gc

@@ -1,7 +1,5 @@
 """The limit on stored findings does not make a long run with many pauses `unknown`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

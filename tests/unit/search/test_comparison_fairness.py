@@ -1,7 +1,5 @@
 """Which runs did less work, which wins that costs, and what tied pairs rule out."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A win in average imbalance must hold when both runs of each pair have the same length."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.comparison.run_length import Ending, withhold_by_length

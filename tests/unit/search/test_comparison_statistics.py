@@ -1,7 +1,5 @@
 """The statistics of a comparison keep their stated error rate, find real differences, and never give NaN."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Planted loops and wrong responses are violations that name their cause, and the audit changes no run."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import struct

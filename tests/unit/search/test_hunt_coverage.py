@@ -1,7 +1,5 @@
 """The coverage of a hunt: what simulated runs reach, what they never reach, and how that is printed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A run that is not stored takes shortcuts to its history. They must give what the files would."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

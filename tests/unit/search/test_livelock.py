@@ -1,7 +1,5 @@
 """A simulated run whose nodes keep failing stops early, as a violation."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Reassigning many partitions rewrites two znodes very often, which is no livelock."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """The source of a regression test holds the run exactly, whatever text the user chose."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

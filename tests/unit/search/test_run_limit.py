@@ -1,7 +1,5 @@
 """A simulated run has the same limit on real time, whether it is stored or not."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.backends import sim

@@ -1,7 +1,5 @@
 """Minimising a schedule, and writing it as a campaign file."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Generator, Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A node freezes exactly at its n-th write or request, and the fault decides what happens to the outgoing data."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

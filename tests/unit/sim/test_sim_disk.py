@@ -1,7 +1,5 @@
 """The simulated disk and its faults."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.runtime.rng import NamedRng

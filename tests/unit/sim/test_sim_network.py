@@ -1,7 +1,5 @@
 """The simulated network and its faults, as seen by the processes at both ends."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """The byte-level toxics of a simulated connection behave like toxiproxy's."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

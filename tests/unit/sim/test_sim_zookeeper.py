@@ -1,7 +1,5 @@
 """Sessions and links of the simulated ZooKeeper, in cases that the differential tests cannot time exactly."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

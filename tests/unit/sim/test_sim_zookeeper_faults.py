@@ -1,7 +1,5 @@
 """Properties of the simulated ZooKeeper that hold under random storms of link faults."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.tiers import exhaustive_except_every

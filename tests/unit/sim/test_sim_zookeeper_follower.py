@@ -1,7 +1,5 @@
 """The guarantees of a lagging follower, which the differential tests cannot compare with a real server."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """How a stub broker decodes and responds to every version of the three controller requests, and how rules match."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Derives the features of a plugin's input from its fields. As a plugin, records the features of the inputs it gets."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Plugins that are configured with the names of a production cluster. Each has a correct and a faulty version."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy

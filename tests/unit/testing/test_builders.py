@@ -1,7 +1,5 @@
 """The builders give plugins the inputs of a cluster, and the validation is the cluster's."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

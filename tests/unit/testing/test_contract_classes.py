@@ -1,7 +1,5 @@
 """The contract classes in a user's project."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The contracts' inputs have every feature of the inputs that plugins get in a hunt and in `rebalance`."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from pathlib import Path

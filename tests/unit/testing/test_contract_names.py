@@ -1,7 +1,5 @@
 """The contracts use the user's names, count what they checked, and let the user waive policy rules."""
 
-from __future__ import annotations
-
 import json
 import logging
 import shlex

@@ -1,7 +1,5 @@
 """A plugin's own rule and waivers in the contract, and the policy rules that only get a note without `strict_policies`."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.tools.programs import run_pytest

@@ -1,7 +1,5 @@
 """The contract of a selector that sets `defines_preferred_leader`."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.model.election import LeaderChoice

@@ -1,7 +1,5 @@
 """Each rule of the contracts catches a faulty plugin, and the built-in plugins pass."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random  # noqa: TID251 - a faulty plugin uses it

@@ -1,7 +1,5 @@
 """The time limits of a contract, with the meter of Linux and the meter of other systems. These tests run on all systems."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

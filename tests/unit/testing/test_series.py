@@ -1,7 +1,5 @@
 """The series of topics that shows a strategy's effect, and its note on skew."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from functools import partial

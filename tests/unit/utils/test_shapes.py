@@ -1,7 +1,5 @@
 """Shapes check values and build dataclasses."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum
 from types import MappingProxyType

@@ -1,7 +1,5 @@
 """Untrusted text and objects are displayed safely."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.utils.text import format_value, printable, printable_lines, safe_repr

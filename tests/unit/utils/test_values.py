@@ -1,7 +1,5 @@
 """`fast_constructor` builds the same objects as the class itself."""
 
-from __future__ import annotations
-
 from dataclasses import FrozenInstanceError, dataclass, field
 
 import pytest

@@ -1,7 +1,5 @@
 """Plurals and abridged lists."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.utils.wording import abridge, pluralize
 
 

@@ -1,7 +1,5 @@
 """The relay's table of APIs, which must not change what built-in nodes and the harness use."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Decompression: its size limit, and damaged data."""
 
-from __future__ import annotations
-
 import gzip
 from contextlib import suppress
 

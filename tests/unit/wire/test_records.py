@@ -1,7 +1,5 @@
 """Record batches, with kafka-python's implementation as an independent check."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import google_crc32c

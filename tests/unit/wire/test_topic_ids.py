@@ -1,7 +1,5 @@
 """Topic ids as text and as bytes."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.wire.topic_ids import ZERO_TOPIC_ID, topic_id_text, topic_uuid

@@ -1,7 +1,5 @@
 """Random messages encode as in kafka-python, damaged ones are rejected, and cached entries are reused."""
 
-from __future__ import annotations
-
 import gc
 import json
 import tracemalloc

@@ -1,7 +1,5 @@
 """The schema compiler: its checked-in output, every supported type, and its errors."""
 
-from __future__ import annotations
-
 import json
 import sys
 import types

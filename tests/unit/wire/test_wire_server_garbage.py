@@ -1,7 +1,5 @@
 """Fuzzes the server: each frame is either answered, or rejected with a message and a closed connection."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from typing import Any

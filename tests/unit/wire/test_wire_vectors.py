@@ -1,7 +1,5 @@
 """The encoding matches vectors produced by the classes of Kafka 3.9.1 and 4.4.0 (tests/tools/WireVectors.java)."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Connect strings are accepted exactly where ZooKeeper's own clients accept them."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.zookeeper.connect_string import ConnectString

@@ -1,7 +1,5 @@
 """A write loses its response, and the session reconnects to a follower that has not applied the write yet."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Iterator
 from typing import Any, TypeVar

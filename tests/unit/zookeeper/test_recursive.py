@@ -1,7 +1,5 @@
 """Recursive deletion on a simulated ZooKeeper with concurrent writers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

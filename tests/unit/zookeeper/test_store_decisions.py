@@ -1,7 +1,5 @@
 """The pure functions of Store: chunking, and the interpretation of results and read-back znodes."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Kafka's znode formats: encoding is byte-identical to Kafka's, and decoding handles older, newer and corrupt data."""
 
-from __future__ import annotations
-
 import json
 from copy import deepcopy
 from dataclasses import asdict, replace

@@ -3,8 +3,6 @@
 The result is the key `records` of verdicts.json.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache

@@ -3,8 +3,6 @@
 Any client may write anything, so every znode can be unreadable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 

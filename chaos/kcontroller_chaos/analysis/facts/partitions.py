@@ -4,8 +4,6 @@ A `Life` ends for good when its topic is tampered with, because the brokers' vie
 A `PartitionPeriod` is exempt only until the controller has caught up, and has work to do again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """How long an ephemeral znode or a request existed."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from kcontroller_chaos.analysis.intervals import FOREVER

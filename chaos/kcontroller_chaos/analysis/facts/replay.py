@@ -1,7 +1,5 @@
 """Replays ZooKeeper's log into `Facts`: sessions, registrations, topics, states, requests and configs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Finds the bursts in ZooKeeper's log during which work had to queue behind other work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.analysis.intervals import FOREVER, Slowdown

@@ -8,8 +8,6 @@ while a connected node owns /controller. A registered broker is *reachable* whil
 through to it. docs/4-internals/deadlines.md lists what each fault excuses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property, lru_cache, wraps

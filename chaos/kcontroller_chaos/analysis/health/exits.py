@@ -1,7 +1,5 @@
 """Finds the fault or test action that explains the exit of a node's process."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts

@@ -1,7 +1,5 @@
 """Translates the effects of faults and test actions into impairments. A fault that declares none impairs everything."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple

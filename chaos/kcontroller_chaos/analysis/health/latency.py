@@ -1,7 +1,5 @@
 """Recognizes latency that is too low to explain why a program hangs or exits."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.faults import FaultPeriod
 from kcontroller_chaos.analysis.tolerances import PROGRAM_WORK, SLOW_ACK_US
 from kcontroller_chaos.effects import LinkDelay

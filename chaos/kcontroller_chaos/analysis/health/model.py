@@ -1,7 +1,5 @@
 """The stretches in which no fault kept a part of a node from working."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable

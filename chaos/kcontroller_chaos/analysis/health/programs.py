@@ -1,7 +1,5 @@
 """When a node of a user's program could work, was paused, or was without ZooKeeper."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, fault_periods

@@ -4,8 +4,6 @@ ZooKeeper's servers elect a new leader, a node replaces an ended session, and a 
 the fault lasts. Any other fault, and any fault in a run without `session.moved`, hinders for its whole period.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts, fault_periods

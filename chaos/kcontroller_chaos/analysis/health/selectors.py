@@ -1,7 +1,5 @@
 """What a chosen selector excuses: its recorded choices, and the controller's waits for log ends."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Which nodes an isolated or lagging ZooKeeper server affected, and when, from the recorded moves of their sessions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.analysis.faults import FaultPeriod, attempts

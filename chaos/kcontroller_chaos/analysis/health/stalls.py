@@ -1,7 +1,5 @@
 """When the host stalled. That time does not count towards a deadline (docs/4-internals/verdicts.md, Trouble of the host)."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.faults import attempts
 from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Slowdown, Stretches, merged
 from kcontroller_chaos.effects import ZooKeeperDown, ZooKeeperLag

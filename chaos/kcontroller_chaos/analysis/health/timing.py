@@ -3,8 +3,6 @@
 See docs/4-internals/deadlines.md (The bound).
 """
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.tolerances import REAL_BOUND_S, SIMULATED_BOUND_S
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.infra.timing import scale_timeout

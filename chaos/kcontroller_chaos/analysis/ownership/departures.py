@@ -1,7 +1,5 @@
 """Why a leader's term ended, and when the failover began."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ ZooKeeper's log orders the owners, not the times of their claims: a paused leade
 claim belongs to the latest ownership that its node had begun when the line was printed.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

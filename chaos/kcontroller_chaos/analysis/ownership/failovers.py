@@ -1,7 +1,5 @@
 """Measures failovers: from when a leader stops leading against its will until the next leader owns the lock."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal, NotRequired, TypedDict
 

@@ -4,8 +4,6 @@ A fault that only holds the node up subtracts the delay that it can have caused.
 process, its session or its connection to ZooKeeper. `vacancies` has an example.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -8,8 +8,6 @@ A claim that ends with its process lasts until the last poll that found the proc
 2 s of a request to stop, or of releasing the znode itself, was shutting down, and its claim ends with that event.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ one at 13 s and all later ones. So the loss lasts from 10 s to 40 s, it has one 
 `stepped_down`. With no claim and no write, the loss would be `unobserved`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property

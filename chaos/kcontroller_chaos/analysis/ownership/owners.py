@@ -5,8 +5,6 @@ and Curator recipes is a directory of sequential znodes, and is owned by the ses
 Readers that no writer precedes own it together, and so do the leases of a semaphore.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby, takewhile

@@ -3,8 +3,6 @@
 They are the first of a queue, a lock that passes from leader to leader, or the member with the lowest name.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The ZooKeeper sessions of the nodes: which of them a node has left, and which may be about to expire."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache

@@ -3,8 +3,6 @@
 A term is a node's ownership of the lock or, if the lock has claims but no znode, one claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise

@@ -15,8 +15,6 @@ Node 0 has an `Ownership` and a `Term` from 1 s to 7 s, and a `Claim` and a `Lea
 count against `failover_within`. A pause of node 2 would excuse nothing.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

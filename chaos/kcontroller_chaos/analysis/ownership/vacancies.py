@@ -23,8 +23,6 @@ For example, nodes 0, 1 and 2 queue for a lock in that order, with a session tim
 The kinds of excuse are closed: repair the existing ones, and add none. Each one can hide a slow failover.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

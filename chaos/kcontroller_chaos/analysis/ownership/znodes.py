@@ -4,8 +4,6 @@ The log has no flag for a sequential znode. ZooKeeper appends the number of chil
 znode is sequential if its name ends in that number, and so does every sibling's name with the same prefix.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass

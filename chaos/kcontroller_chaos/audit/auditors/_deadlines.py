@@ -4,8 +4,6 @@ One pause delays the steps of every partition. As findings, those would fill the
 `invariants/_leaders.py`, these need only the faults, so they also apply with `timed_invariants` off.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from kcontroller_chaos.analysis.health.impairments import Part

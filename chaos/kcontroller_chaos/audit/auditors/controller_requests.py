@@ -11,8 +11,6 @@ A fault can delay a request after it is read, or drop its response. A controller
 a request counts as possibly applied, until a later controller has replaced all that it may have changed.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any

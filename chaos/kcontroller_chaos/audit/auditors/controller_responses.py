@@ -14,8 +14,6 @@ A controller's view may lag behind ZooKeeper. So a rule assumes only what the co
 leaves out the topics that are deleted. Rules that need the replicas leave out the partitions that are reassigned.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any

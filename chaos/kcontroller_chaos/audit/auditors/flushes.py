@@ -1,7 +1,5 @@
 """Checks that brokers flush their logs as the topics' configs require."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Checks what partition leaders do against the model in `audit/leader`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Checks that a broker deletes a log when it must, and only then."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from kcontroller_chaos.audit.auditor import Findings, Observed

@@ -1,7 +1,5 @@
 """Which batches a leader must reject. Sources (3.9): LogValidator, ProducerAppendInfo, ProducerStateEntry."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.audit.configs import Config
 from kcontroller_chaos.audit.leader.partition import Led
 from pytest_kcontroller.model.kafka_config import MAX_LONG

@@ -1,7 +1,5 @@
 """The running brokers with their led partitions, from the history and the disks."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The rules for ListOffsets (KIP-207, KIP-734) and OffsetForLeaderEpoch (KIP-101, KIP-279)."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from kcontroller_chaos.audit.auditor import Skip

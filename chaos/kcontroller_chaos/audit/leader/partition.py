@@ -4,8 +4,6 @@ An observer does not see when a leader decides on an ISR change or reads a confi
 ceiling for the high watermark. Each response that reports the high watermark must lie between them, and resets both.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -18,8 +18,6 @@ The steps share three pieces of state:
     rules read too               wait              request's wait                     a success with acks=all
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
 from weakref import WeakKeyDictionary

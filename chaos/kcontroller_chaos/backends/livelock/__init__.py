@@ -8,8 +8,6 @@ The first such error violates `no-internal-errors`. In each case the verdict is 
 schedule would cost a hundred times as much as a healthy run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Finds loops by counting, so a seed always gives the same finding (docs/4-internals/invariants.md, Livelocks)."""
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections.abc import Callable, Hashable, Mapping, Sequence

@@ -4,8 +4,6 @@ A correct step only processes what earlier steps have built. So the limit is MIN
 has used before the step. A loop in a plugin or in the harness is left to the run's time limit.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Finds and reads the files of drills. Each has the table `[drill]`, and the parts that it adds to a campaign."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

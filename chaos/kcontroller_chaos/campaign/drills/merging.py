@@ -3,8 +3,6 @@
 The application is the campaign's first `command` workload, and its input comes from the first `produce` workload.
 """
 
-from __future__ import annotations
-
 import tomllib
 from copy import deepcopy
 from dataclasses import dataclass

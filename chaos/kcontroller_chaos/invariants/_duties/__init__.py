@@ -6,8 +6,6 @@ so work on a partition is due for one `PartitionPeriod` at most.
 Every duty needs a healthy controller. docs/4-internals/deadlines.md (Due work) lists what is never due.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from kcontroller_chaos.invariants._duties import clients, elections, preference, replicas, requests

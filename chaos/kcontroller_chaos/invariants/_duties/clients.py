@@ -1,7 +1,5 @@
 """The duties that the operations of clients reveal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos.analysis.facts.partitions import PartitionPeriod

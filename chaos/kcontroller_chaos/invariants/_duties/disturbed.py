@@ -1,7 +1,5 @@
 """Finds the operations of clients whose Produce requests a fault has rejected, or left without a response."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 

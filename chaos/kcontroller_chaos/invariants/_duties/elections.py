@@ -1,7 +1,5 @@
 """The duties to elect preferred leaders, on request or periodically, and unclean leaders."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """`Due`, which describes one piece of work, and the `Facts` from which the duties derive it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import NamedTuple

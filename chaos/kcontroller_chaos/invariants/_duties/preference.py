@@ -4,8 +4,6 @@ A selector's choice may depend on anything that the controller knows, so it is r
 stays pending until the selector is asked and keeps the leader, or until the state is written.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise

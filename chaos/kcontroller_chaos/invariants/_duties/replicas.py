@@ -1,7 +1,5 @@
 """The duties that follow from the state of partitions and brokers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 

@@ -1,7 +1,5 @@
 """The duties that follow from notifications, and from requests to delete or reassign."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import reduce
 from operator import and_

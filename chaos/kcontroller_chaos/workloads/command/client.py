@@ -3,8 +3,6 @@
 Like a node, the client writes to files, so the harness never blocks it and its output survives a kill.
 """
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import sys

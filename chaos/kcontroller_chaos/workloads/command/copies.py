@@ -1,7 +1,5 @@
 """One copy of a `command` workload. It outlives its processes, because a fault may end one and start the next."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field

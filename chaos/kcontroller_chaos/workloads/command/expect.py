@@ -1,7 +1,5 @@
 """Validates the entries of a `command` workload's key `expect` (docs/2-other-uses/service-workloads.md)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Runs a workload's `final_command` until its steps can be used."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass

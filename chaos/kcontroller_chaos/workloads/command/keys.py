@@ -1,7 +1,5 @@
 """The keys of the `command` workload, and their validation."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Pairs the steps of one client into operations, and records them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import chain
 from typing import Any

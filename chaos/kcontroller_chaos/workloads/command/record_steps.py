@@ -1,7 +1,5 @@
 """Validates the `produce`, `consume` and `expect` steps of a Kafka client (docs/2-other-uses/service-workloads.md)."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Collection, Mapping
 from typing import Any

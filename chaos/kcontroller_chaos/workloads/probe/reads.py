@@ -3,8 +3,6 @@
 None has a follower's replica id, because a leader would take it for that follower's position.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 

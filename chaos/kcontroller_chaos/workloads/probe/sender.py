@@ -1,7 +1,5 @@
 """Sends the requests of one probing client, and records them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """What a probing client knows about the partitions. Any of it may be stale."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -8,8 +8,6 @@ The first client also keeps a long poll open on each replica, which returns when
 epoch. The client then reads and writes there at once, before the followers have caught up with a new leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass

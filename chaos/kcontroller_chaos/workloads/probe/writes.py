@@ -1,7 +1,5 @@
 """Random batches: plain and idempotent ones, retries of earlier ones, and ones that a leader must reject."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from itertools import count

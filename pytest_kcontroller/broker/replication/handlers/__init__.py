@@ -1,7 +1,5 @@
 """Handlers for the requests about records: one module per request, each with a `handle` function."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """BeginQuorumEpoch: the leader of an active partition tells this follower to fetch."""
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.replication.manager import PartitionError, ReplicaManager
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode

@@ -3,8 +3,6 @@
 Source: kafka.cluster.Partition.fetchOffsetForTimestamp (3.9).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from pytest_kcontroller.broker.log import LogError

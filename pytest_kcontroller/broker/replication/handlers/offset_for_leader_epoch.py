@@ -3,8 +3,6 @@
 Source: kafka.cluster.Partition.lastOffsetForLeaderEpoch (3.9).
 """
 
-from __future__ import annotations
-
 from pytest_kcontroller.broker.replication.manager import CONSUMER_ID, PartitionError, ReplicaManager
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode

@@ -4,8 +4,6 @@ Sources: kafka.server.KafkaApis.handleProduceRequest, DelayedProduce and kafka.c
 (appendRecordsToLeader, checkEnoughReplicasReachOffset), all 3.9.
 """
 
-from __future__ import annotations
-
 import contextlib
 from typing import NamedTuple
 

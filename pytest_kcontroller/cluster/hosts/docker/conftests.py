@@ -4,8 +4,6 @@ These files keep their absolute paths in the image, because module names cannot 
 the source: that finds those inside functions, and the image does not depend on which tests have run.
 """
 
-from __future__ import annotations
-
 import ast
 import os
 import sys

@@ -4,8 +4,6 @@ The files are copied, not installed. The build therefore needs no package index,
 harness, even from a checkout. The image's Python version must match this one.
 """
 
-from __future__ import annotations
-
 import importlib.metadata
 import importlib.util
 import json

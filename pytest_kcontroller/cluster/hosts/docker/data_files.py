@@ -4,8 +4,6 @@ Nodes mount a copy of each package that has such files. The original may be out 
 runner's image, and its links may lead out of the mount.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Sequence

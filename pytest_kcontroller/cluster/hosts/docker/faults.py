@@ -1,7 +1,5 @@
 """Container faults. They are applied through the Docker engine and observed through the kernel."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Mapping

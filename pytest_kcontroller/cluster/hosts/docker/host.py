@@ -1,7 +1,5 @@
 """Starts and stops a cluster's infrastructure in Docker."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from functools import partial

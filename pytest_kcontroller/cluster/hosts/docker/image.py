@@ -1,7 +1,5 @@
 """Builds the node image from a Python base image and the files that nodes import, once per base and content."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

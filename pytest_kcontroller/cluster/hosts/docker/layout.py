@@ -1,7 +1,5 @@
 """Decides where a node finds each file: libraries are in INSTALL_DIR, and the project's files keep their paths."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Runs one node in Docker."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

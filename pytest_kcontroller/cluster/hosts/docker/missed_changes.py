@@ -1,7 +1,5 @@
 """Notices the changes to named paths that running nodes cannot see."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

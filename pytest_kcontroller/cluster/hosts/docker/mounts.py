@@ -1,7 +1,5 @@
 """Decides what a node mounts. A named path is mounted at its own path, and a file in the project with its directory."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from enum import StrEnum

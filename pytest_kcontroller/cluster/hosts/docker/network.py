@@ -5,8 +5,6 @@ container. The proxy API and the client links are published on the loopback. The
 container address, which works because it runs on the engine's host.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """What the built-in nodes of one cluster get from this machine, and how a user learns about it."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import os
 from dataclasses import dataclass, field

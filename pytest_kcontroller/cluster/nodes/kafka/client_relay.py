@@ -1,7 +1,5 @@
 """Runs infra/kafka_relay, and leads the user's clients through it. The harness's own clients keep a direct proxy."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from contextlib import closing

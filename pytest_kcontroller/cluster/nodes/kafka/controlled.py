@@ -5,8 +5,6 @@ among the live brokers. Only they may write /controller_epoch. An election write
 so a Kafka broker's attempt fails as a whole, even while there is no controller.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The processes of one Kafka-compatible node: a JVM that the harness starts, or the user's command or image."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from pathlib import Path

@@ -12,8 +12,6 @@ is not to the control listener, the nodes lack `control.plane.listener.name`, an
 links. The relay prints the outcome as SEPARATE or SHARED.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

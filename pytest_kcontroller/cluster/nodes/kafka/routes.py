@@ -1,7 +1,5 @@
 """Two ways to lead Kafka-compatible nodes to the proxies, although a broker registers one address for all its peers."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable, Mapping
 from pathlib import Path

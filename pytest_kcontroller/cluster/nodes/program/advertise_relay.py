@@ -16,8 +16,6 @@ Unlike on a real network, a connection to a node that is down is accepted and th
 silent. The tunnel adds 2 bytes to each connection and to each chunk of data, which `limit_data` and `bandwidth` count.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

@@ -9,8 +9,6 @@ proxy, or one to ZooKeeper that does not use the node's `{zk}`. Connections insi
 docs/4-internals/verdicts.md lists what goes unnoticed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Iterator, Mapping

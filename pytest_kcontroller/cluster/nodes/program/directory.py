@@ -1,7 +1,5 @@
 """Prepares a node's `{dir}` for a start: its owner and the rendered templates."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from dataclasses import replace

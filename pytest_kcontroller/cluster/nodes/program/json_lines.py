@@ -1,7 +1,5 @@
 """Reads the JSON lines that a user's node or client prints to a file, and when each of them was printed."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import math

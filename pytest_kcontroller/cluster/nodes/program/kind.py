@@ -3,8 +3,6 @@
 The harness sees such a node only from outside: its process, its ZooKeeper sessions, its znodes and its output.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import defaultdict

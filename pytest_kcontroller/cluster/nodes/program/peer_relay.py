@@ -13,8 +13,6 @@ would let probes block a program that serves one connection at a time. A connect
 marker is dropped; no UTF-8 text starts that way.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

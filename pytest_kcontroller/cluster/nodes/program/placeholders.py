@@ -1,7 +1,5 @@
 """Computes the placeholder values of a node that runs a user's program."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.cluster.contract import CONTROL_PLANE

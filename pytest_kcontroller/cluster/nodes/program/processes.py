@@ -4,8 +4,6 @@ If the main process exits by itself, the others are killed, unless the command d
 last process exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

@@ -1,7 +1,5 @@
 """Runs the relay process of a user's program: peer_relay.py, or advertise_relay.py if the program advertises addresses."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

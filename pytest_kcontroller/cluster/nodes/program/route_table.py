@@ -1,7 +1,5 @@
 """What the advertise relay needs to know about a cluster. The harness rewrites it in a file after each change."""
 
-from __future__ import annotations
-
 import pickle
 from dataclasses import dataclass, field
 from pathlib import Path

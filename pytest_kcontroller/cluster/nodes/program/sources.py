@@ -1,7 +1,5 @@
 """Finds the node that opened a loopback connection: from the socket to its process, and from there to a node. Linux only."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

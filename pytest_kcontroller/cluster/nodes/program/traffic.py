@@ -1,7 +1,5 @@
 """Takes a snapshot of the kernel's connections, and attributes their ends to nodes."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The source sends PORT, the index of the port. Then both ends send frames: LENGTH
 a half-close, and a link that closes before it is a reset. Toxiproxy itself passes on neither.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 from collections.abc import Awaitable, Callable

@@ -3,8 +3,6 @@
 A set of revisions is a bit mask, so that the ancestors of thousands of commits fit in memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import cache

@@ -1,7 +1,5 @@
 """Compares lines of Python without their formatting. A traceback has only one line of a wrapped statement."""
 
-from __future__ import annotations
-
 import ast
 import keyword
 import re

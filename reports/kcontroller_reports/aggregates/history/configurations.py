@@ -4,8 +4,6 @@ A *command* is a campaign file with certain flags. If an edit of the file change
 runs are one configuration. The configuration of any other run is its `setup_key`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 

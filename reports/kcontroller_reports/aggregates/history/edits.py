@@ -1,7 +1,5 @@
 """Follows a failure of runs with uncommitted edits. They show nothing about a commit, so only their times order them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ docs/4-internals/trends.md (Failures over time) defines the evidence, a *reliabl
 episode.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Sequence

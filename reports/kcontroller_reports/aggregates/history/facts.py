@@ -1,7 +1,5 @@
 """The few columns of each run that history needs, so that a large store is scanned once."""
 
-from __future__ import annotations
-
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 

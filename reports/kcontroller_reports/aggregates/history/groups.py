@@ -1,7 +1,5 @@
 """The aggregated runs from which the driver derives the history of failures."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

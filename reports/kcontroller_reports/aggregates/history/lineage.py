@@ -1,7 +1,5 @@
 """Follows each failure through the revisions of runs that are comparable with each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Literal

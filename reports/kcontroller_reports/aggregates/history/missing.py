@@ -5,8 +5,6 @@ one *batch* if they belong to the same CI pipeline or, without one, start within
 that a batch lacks. docs/4-internals/trends.md (Missing runs) defines *skipped* runs.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass

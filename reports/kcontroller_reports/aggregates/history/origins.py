@@ -1,7 +1,5 @@
 """The history of a report's failures. It divides the runs into lineages, within which a failure is followed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

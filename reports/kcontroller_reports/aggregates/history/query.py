@@ -1,7 +1,5 @@
 """The past of a report's runs, in one query: episodes of failures, nights, missing runs, flaky seeds and trends."""
 
-from __future__ import annotations
-
 from functools import reduce
 
 from pyspark.sql import DataFrame, Row

@@ -1,7 +1,5 @@
 """Orders the tested revisions, and finds the campaigns and setups that no longer run."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise

@@ -3,8 +3,6 @@
 docs/3-reference/reports.md (Exit status) has the rules.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

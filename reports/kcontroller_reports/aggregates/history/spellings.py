@@ -6,8 +6,6 @@ Lines that differ only in formatting are one statement. Unless they fail at the 
 - a line and a wrapped part of it with the same site and message, because a traceback records only that part.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Reads an example of each open failure that only the store has."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from pyspark.sql import DataFrame

@@ -1,7 +1,5 @@
 """Trends of figures by revision, and the rule that flags a change (docs/4-internals/trends.md)."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left, bisect_right
 from collections import Counter

@@ -3,8 +3,6 @@
 A *revision* is a commit, or a day (UTC) for runs without one. Every URL is http(s), or None.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 

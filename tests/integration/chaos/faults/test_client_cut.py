@@ -1,7 +1,5 @@
 """`partition:client` stops the clients of one broker and nothing else."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

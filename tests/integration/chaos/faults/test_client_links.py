@@ -1,7 +1,5 @@
 """Mode `client` of `latency`, `bandwidth` and `reset` disturbs the clients of one broker, and excuses nothing else."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Iterator

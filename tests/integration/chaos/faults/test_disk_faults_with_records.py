@@ -1,7 +1,5 @@
 """Disk faults on the simulator while clients produce and consume."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A fault inside a node's process ends with that process, and then counts as healed."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

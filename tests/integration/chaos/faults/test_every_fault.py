@@ -3,8 +3,6 @@
 New kinds and modes are picked up automatically. The campaign provides workload, and PARAMETERS any special settings.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Link and session faults over real proxies are observed when injected, and not otherwise."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

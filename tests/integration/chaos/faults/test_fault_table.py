@@ -3,8 +3,6 @@
 Also pins the faults that each backend lacks. test_every_fault.py and test_every_fault_for_real.py have the no-op checks.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 A client that loses its server then tries the others, and each has its own proxy.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A flap is observed even if the engine is starved of CPU, and cuts the links one after another."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

@@ -1,7 +1,5 @@
 """JBOD on the simulator: a broker survives one failed log directory, and halts when all have failed."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A fault can hit a node that is still recovering from an earlier fault, and both are observed and healed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Faults on Produce hit exactly their requests, and excuse nothing else."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

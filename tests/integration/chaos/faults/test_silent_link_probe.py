@@ -1,7 +1,5 @@
 """A link counts as silent only if a probe times out for longer than a busy host can explain."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

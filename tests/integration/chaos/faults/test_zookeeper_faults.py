@@ -1,7 +1,5 @@
 """Each fault on ZooKeeper's servers is observed and healed, and the cluster recovers."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

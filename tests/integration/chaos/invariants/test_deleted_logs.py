@@ -1,7 +1,5 @@
 """`removed-replicas-are-gone` also covers the log of a replica that a reassignment has moved."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, run

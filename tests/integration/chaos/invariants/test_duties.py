@@ -1,7 +1,5 @@
 """Each duty is found undone when a bug stops it after a controller change, although a later failover catches up on it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """`leader-in-isr` reports an unclean election that nothing allowed, whether or not it loses a record."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary

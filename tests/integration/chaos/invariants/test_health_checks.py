@@ -1,7 +1,5 @@
 """`healthy_after_healing` with real commands, in campaigns and in tests."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

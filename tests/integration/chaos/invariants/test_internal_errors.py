@@ -1,7 +1,5 @@
 """The invariant `no-internal-errors`, with bugs planted in a simulated cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.checking import InvariantEntry

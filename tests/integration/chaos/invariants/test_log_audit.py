@@ -1,7 +1,5 @@
 """The auditors of logs and followers accept a correct broker under faults, and report a changed line of its code."""
 
-from __future__ import annotations
-
 import inspect
 import textwrap
 

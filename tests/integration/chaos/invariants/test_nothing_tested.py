@@ -1,7 +1,5 @@
 """A run that tested nothing does not pass, and an expected failure hides no other failure."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

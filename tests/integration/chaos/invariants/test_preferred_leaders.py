@@ -1,7 +1,5 @@
 """The example selector `demote` holds, and a controller that ignores its preference is found."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Random campaigns use every key that `sim` supports, and hold on correct nodes."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator
 from pathlib import Path

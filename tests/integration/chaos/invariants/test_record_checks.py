@@ -1,7 +1,5 @@
 """The record invariants on whole runs: against an independent count, and against Apache Kafka's brokers."""
 
-from __future__ import annotations
-
 import json
 import tomllib
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Compares the losses that the record invariants excuse with the bytes that the simulator's faults destroyed."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The timed invariants find bugs whose evidence a later failover erases, and excuse only what a fault prevents."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A plugin fault that fails at run time is reported with its exception, and the other seeds still run."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The results of docs/2-other-uses/comparing.md, on one simulated seed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Unprintable text in a plugin's exception is escaped, and affects neither the other seeds nor the exit status."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The order in which conflicting faults and admin actions run when faults take longer than planned, on the simulator."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """`kcontroller campaign run` with real ZooKeeper, nodes and proxies."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Fixtures and campaigns work the same with ZooKeeper in a container."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

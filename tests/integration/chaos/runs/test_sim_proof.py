@@ -1,7 +1,5 @@
 """tests/tools/sim_proof.py passes on this tree, and can fail."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import subprocess

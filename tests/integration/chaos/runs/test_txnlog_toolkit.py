@@ -1,7 +1,5 @@
 """ZooKeeper's own tool, the independent reader and the product agree about a recorded log."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

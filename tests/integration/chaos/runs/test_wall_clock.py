@@ -1,7 +1,5 @@
 """A wall clock step during a campaign changes no verdict."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The admin actions that send requests or imitate older tools, on a simulated cluster."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The `command` workload in real campaigns."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

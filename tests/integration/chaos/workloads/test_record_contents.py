@@ -1,7 +1,5 @@
 """The keys `value` and `key` of `produce`, in simulated runs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

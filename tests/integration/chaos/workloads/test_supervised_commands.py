@@ -1,7 +1,5 @@
 """`respawn`, `templates`, `{port}` and `ready` of a `command` workload, in real campaigns."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """Batches, bursts and probes keep the record invariants right while leaders and topic configs change."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Faults on a `command` workload, whose program runs below a shell."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from pathlib import Path

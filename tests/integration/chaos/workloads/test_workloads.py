@@ -1,7 +1,5 @@
 """Client workloads in running campaigns."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from dataclasses import replace

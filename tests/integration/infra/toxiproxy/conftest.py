@@ -1,7 +1,5 @@
 """Runs the tests in this directory on the embedded toxiproxy and, if it is available, on the real one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A cut without `reset` does what a real packet drop does. One script runs against the proxies and against nftables."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

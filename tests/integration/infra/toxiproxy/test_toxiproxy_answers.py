@@ -1,7 +1,5 @@
 """Compares responses with the real server's: recorded sequences, and random requests sent to both servers."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The HTTP API, directly and through toxiproxy-python."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

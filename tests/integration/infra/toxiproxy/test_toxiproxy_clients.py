@@ -1,7 +1,5 @@
 """Third-party clients work unchanged: the Go API tests, and every call of the Python, Node and Java clients."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """How a proxy handles connections, without toxics and while toxics change."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import selectors

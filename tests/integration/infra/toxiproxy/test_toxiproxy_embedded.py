@@ -1,7 +1,5 @@
 """Where the embedded server deliberately differs from the real one."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """KToxiproxy, the client of the `toxiproxy` fixture, on both servers."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 

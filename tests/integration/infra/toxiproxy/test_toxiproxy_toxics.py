@@ -1,7 +1,5 @@
 """What each toxic does to a connection."""
 
-from __future__ import annotations
-
 import os
 import socket
 from typing import Any

@@ -1,7 +1,5 @@
 """Copying installed distributions into the node image."""
 
-from __future__ import annotations
-
 import json
 import sys
 from importlib.machinery import ModuleSpec

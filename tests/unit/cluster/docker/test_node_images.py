@@ -1,7 +1,5 @@
 """Which old node images are removed after a build."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """AllocateProducerIds: producer id blocks for Kafka brokers. Source: kafka.coordinator.transaction.ZkProducerIdManager."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -4,8 +4,6 @@ Broker 1 leads t-0 (replicas 1, 2, 3, 4). Broker 3 is dead and out of the ISR. S
 kafka.controller.KafkaController.tryProcessAlterPartition (3.9).
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -3,8 +3,6 @@
 Source: kafka.controller.KafkaController.checkAndTriggerAutoLeaderRebalance (3.9).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any

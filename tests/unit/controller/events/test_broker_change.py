@@ -1,7 +1,5 @@
 """BrokerChange: new, bounced and dead brokers, and their replicas."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

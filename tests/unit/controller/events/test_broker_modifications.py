@@ -1,7 +1,5 @@
 """BrokerModifications: a registered broker changes its address."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.zookeeper.session import SetData

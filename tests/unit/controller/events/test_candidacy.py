@@ -3,8 +3,6 @@
 Sources: kafka.controller.KafkaController.elect, maybeResign, processExpire (3.9); KAFKA-6082, KAFKA-13407, KAFKA-2437.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

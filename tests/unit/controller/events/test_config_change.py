@@ -3,8 +3,6 @@
 Sources: kafka.server.TopicConfigHandler, kafka.server.DynamicLogConfig, kafka.controller.KafkaController (3.9), KIP-21.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -3,8 +3,6 @@
 Source: kafka.controller.KafkaController.doControlledShutdown (3.9).
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from pytest_kcontroller.model.cluster import LeaderAndIsr

@@ -3,8 +3,6 @@
 Source: kafka.controller.KafkaController.processLeaderAndIsrResponseReceived (3.9), KIP-112.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.model.cluster import LeaderAndIsr

@@ -3,8 +3,6 @@
 Source: kafka.controller.KafkaController.processIsrChangeNotification, processLogDirEventNotification (3.9).
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

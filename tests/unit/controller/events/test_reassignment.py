@@ -4,8 +4,6 @@ There are no brokers; the test sends the ISR changes. The expected leader epochs
 ControllerIntegrationTest, ReassignPartitionsClusterTest and ControllerContextTest (2.4 to 3.9).
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A `preferred` selector that keeps a leader, and one that sets `defines_preferred_leader`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

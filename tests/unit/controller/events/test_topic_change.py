@@ -1,7 +1,5 @@
 """TopicChange and PartitionModifications: new topics and partitions get a leader, and only what changed is read."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.controller.transitions import ReplicaState

@@ -1,7 +1,5 @@
 """Topic deletion, from the marker to the last znode, with failures on the way (TopicDeletionManager, 3.9)."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.controller.context import Context

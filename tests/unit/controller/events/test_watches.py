@@ -1,7 +1,5 @@
 """The event for each ZooKeeper watch. Source: the znode handlers of kafka.controller.KafkaController (3.9)."""
 
-from __future__ import annotations
-
 import pytest
 
 from pytest_kcontroller.controller.events.watches import event_of

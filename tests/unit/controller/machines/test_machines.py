@@ -4,8 +4,6 @@ Sources: kafka.controller.ZkPartitionStateMachine, ZkReplicaStateMachine (3.9). 
 vectors from Kafka's own tests.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Both state machines record failed transitions with their reasons, and the rest of the batch continues."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

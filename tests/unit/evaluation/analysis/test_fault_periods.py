@@ -56,7 +56,7 @@ def test_each_link_of_a_test_action_heals_alone():
     ("make", "message"),
     [
         (lambda: LinkCut(link="zk"), "`link` must be one of zookeeper, control, data, client, not 'zk'"),
-        (lambda: LinkDelay(link="data", delay_ms=-1), "`delay_ms` must be a float that is not negative"),
+        (lambda: LinkDelay(link="data", delay_ms=-1), "`delay_ms` must be a number that is not negative"),
         (lambda: LinkDelay(link="data", delay_ms=float("nan")), "`delay_ms` must be"),
     ],
 )

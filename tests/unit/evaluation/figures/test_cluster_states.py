@@ -1,7 +1,5 @@
 """The cluster states at a fault's injection, in small histories."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.evaluation.cluster_states import fault_states

@@ -1,7 +1,5 @@
 """The figures of small histories, against values that follow from the definitions in docs/4-internals/figures.md."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The upper limits of `[thresholds]`."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

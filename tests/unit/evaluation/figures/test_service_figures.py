@@ -1,7 +1,5 @@
 """Failovers, client writes and respawns of small histories, against the definitions in docs/4-internals/figures.md."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.evaluation.limits import ClientLimit

@@ -1,7 +1,5 @@
 """An ensemble's committed transactions, read from logs that lag, run ahead, are truncated or have gaps."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An event with a missing or mistyped field is reported with its file and line."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reading a history uses the events that are still in memory, and parses and validates the other lines."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The analysis of a growing history reuses earlier work only where that changes nothing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

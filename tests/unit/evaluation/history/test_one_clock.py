@@ -1,7 +1,5 @@
 """Transactions get times on the run's clock, however often the wall clock that stamped them is stepped."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from dataclasses import dataclass, field

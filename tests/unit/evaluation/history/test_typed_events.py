@@ -1,7 +1,5 @@
 """The stub of the events' types is installed, and describes the events that readers get."""
 
-from __future__ import annotations
-
 import ast
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`applications-stay-up` and `producers-recover`, on each side of their rules."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The verdicts and figures of a run in which the `controllers` 101 and 102 lead Kafka's brokers 1 and 2."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.effects import Pause

@@ -1,7 +1,5 @@
 """Before Kafka 2.7, a partition leader writes its ISR to ZooKeeper. That is not a controller's write."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.history.read import History

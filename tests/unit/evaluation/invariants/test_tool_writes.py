@@ -1,7 +1,5 @@
 """What a tool writes to ZooKeeper is not the controller's violation, but the controller's reaction to it can be."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Invariants read topics and partition states as the controller does."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.checking import assigned_replicas, partition_state
 
 

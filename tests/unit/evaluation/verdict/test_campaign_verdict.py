@@ -1,7 +1,5 @@
 """From a campaign file to a verdict, without a cluster. Each check is also shown to fail."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import Any

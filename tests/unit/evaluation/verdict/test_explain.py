@@ -1,7 +1,5 @@
 """Formatting of failures. Text from plugins and logs is escaped before it reaches the terminal."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`[[expected]]` marks violations as known failures."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A run's notes list the rejected requests, which change no verdict."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.refusals import MAX_LISTED
 from kcontroller_chaos.evaluation.verdict import evaluate_history

@@ -1,7 +1,5 @@
 """`failover_within` and `steps_down_within` on built histories, and the znode invariants across a wipe."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.ownership.failovers import failovers

@@ -1,7 +1,5 @@
 """What a node claims, compared with what it owns: the excuses, the final state, and the layouts of the recipes."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.ownership.failovers import failovers

@@ -1,7 +1,5 @@
 """Both sides of each excuse and each doubt in the invariants of a user's service."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The invariants of a user's service against brute-force references, on generated histories."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from itertools import combinations, permutations

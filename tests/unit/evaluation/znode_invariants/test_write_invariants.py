@@ -1,7 +1,5 @@
 """`no_lost_writes` and `one_writer` on built histories."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.programs.writes import write_analysis

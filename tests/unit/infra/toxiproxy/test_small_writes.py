@@ -1,7 +1,5 @@
 """The embedded proxy does not delay small writes, like the real server's Go sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import random  # noqa: TID251 - a proxy takes a Random
 import socket

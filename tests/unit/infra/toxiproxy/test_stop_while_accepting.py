@@ -1,7 +1,5 @@
 """A client connects to the embedded proxy just as the proxy is stopped."""
 
-from __future__ import annotations
-
 import asyncio
 import random  # noqa: TID251 - a proxy takes a Random
 import socket

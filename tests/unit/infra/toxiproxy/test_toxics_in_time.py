@@ -1,7 +1,5 @@
 """Toxics in virtual time: the event loop jumps to the next timer, plus `late` seconds."""
 
-from __future__ import annotations
-
 import asyncio
 import random  # noqa: TID251 - toxics take a Random
 from collections.abc import Iterable

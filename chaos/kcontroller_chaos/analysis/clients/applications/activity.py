@@ -1,7 +1,5 @@
 """What a producer has shown of its work: in the steps of one copy of a `command`, or in the relay's log."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field

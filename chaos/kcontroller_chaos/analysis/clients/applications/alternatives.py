@@ -1,7 +1,5 @@
 """Divides the expected messages among a topic and its alternatives, so that each topic can be checked alone."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from dataclasses import replace

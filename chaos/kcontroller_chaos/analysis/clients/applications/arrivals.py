@@ -1,7 +1,5 @@
 """Runs the tests' checker on the `expect` entries of a campaign, with the logs that the run stored."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Which records of a consumer's input have been handled, as one of its `expect` entries or its `consume` steps show."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections import defaultdict
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Counts and measures what a campaign's consumers did."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

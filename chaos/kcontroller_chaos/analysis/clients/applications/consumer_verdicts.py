@@ -1,7 +1,5 @@
 """Decides at the end of a run whether each consumer has handled its input, lost records, stalled, or was still working."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import lru_cache

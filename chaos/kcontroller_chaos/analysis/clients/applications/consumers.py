@@ -1,7 +1,5 @@
 """Passes a run's events, records and steps to the `Progress` of each consumer that they concern."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Container, Mapping
 from functools import partial

@@ -1,7 +1,5 @@
 """Finds a consumer that exited by itself during a fault. It may lack no record merely because none followed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from kcontroller_chaos.analysis.clients.records.commands import Application, applications

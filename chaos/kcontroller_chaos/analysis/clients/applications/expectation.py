@@ -3,8 +3,6 @@
 See docs/2-other-uses/service-workloads.md.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """What a partition's log shows: its records, when they were appended, and whether a broker has removed any."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

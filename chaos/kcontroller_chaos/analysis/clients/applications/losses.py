@@ -1,7 +1,5 @@
 """Explains why the logs of a tracked topic lack a record that was acknowledged."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.clients.applications.matching import Mention
 from kcontroller_chaos.analysis.clients.applications.topic import Sent, Topic
 from kcontroller_chaos.analysis.clients.records.causes import Causes

@@ -1,7 +1,5 @@
 """Finds the record that each report of a test's client refers to. Values need not be unique, and fields may be missing."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

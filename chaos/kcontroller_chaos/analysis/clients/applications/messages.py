@@ -3,8 +3,6 @@
 Records with the same identity are one message. Without an identity, each send is a message of its own.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress

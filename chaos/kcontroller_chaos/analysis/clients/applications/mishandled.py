@@ -1,7 +1,5 @@
 """Lists the messages that an application lost, skipped, repeated or did not reach. No verdict depends on this."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
 

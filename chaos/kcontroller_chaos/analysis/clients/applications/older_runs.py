@@ -3,8 +3,6 @@
 Such a run has no fetches, and only timestamps for its outputs. So all records are due, and a consumer never stalls.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

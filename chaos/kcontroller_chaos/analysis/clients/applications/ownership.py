@@ -1,7 +1,5 @@
 """Tells the records of the running test and its wider fixtures from those of earlier tests on a shared cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 
 from kcontroller_chaos.analysis.clients.applications.matching import Mention, match

@@ -8,8 +8,6 @@ the run cannot read its topics.
 See docs/2-other-uses/service-workloads.md (Progress).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

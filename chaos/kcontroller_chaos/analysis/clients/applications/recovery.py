@@ -1,7 +1,5 @@
 """Decides whether a producer works again after a healing. The wait for it and its verdict both use this rule."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from itertools import takewhile

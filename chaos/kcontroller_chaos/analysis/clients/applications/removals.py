@@ -1,7 +1,5 @@
 """Decides whether retention, DeleteRecords or compaction can explain why a log lacks a record."""
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from kcontroller_chaos.analysis.clients.applications.matching import UNKNOWN, Mention

@@ -17,8 +17,6 @@ example, a consumer reports only the value b"7", and the test expects a message 
    result, the identity counts. If only the key does, it counts when the test expects it, because null keys are common.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Finds the record on which a consumer ends for each key, as a sink that writes every record to a table does."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterator
 from typing import NamedTuple

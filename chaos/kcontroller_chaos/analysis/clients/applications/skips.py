@@ -1,7 +1,5 @@
 """How far an application's consumer got in one partition, and whether it skipped a record or has not reached it."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """Converts a topic's logs to and from the field `logs` of a `topic-read` operation (history/operations.py)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The input of the record checks: what was declared and reported about a topic, and its logs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 See docs/2-other-uses/kafka-records.md (Check records).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace

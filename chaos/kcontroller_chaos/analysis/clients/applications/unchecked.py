@@ -1,7 +1,5 @@
 """Finds a run in which too little of the user's applications was checked for it to hold."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from kcontroller_chaos.analysis.clients.applications.activity import activities, relayed_activity

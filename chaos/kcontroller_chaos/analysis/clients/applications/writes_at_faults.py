@@ -1,7 +1,5 @@
 """Finds the partitions that a `command` was writing when a fault hit their leader."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

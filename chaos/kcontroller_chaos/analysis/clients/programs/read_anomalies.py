@@ -1,7 +1,5 @@
 """What the `read` operations of a user's client return that they should not, and what they return too late."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping

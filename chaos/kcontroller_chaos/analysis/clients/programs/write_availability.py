@@ -7,8 +7,6 @@ An outage is invisible while no client tries to write. The measurement is incomp
 2 s and contained a whole fault, or if it covered more than 2 s of a fault and more than twice the usual silence.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

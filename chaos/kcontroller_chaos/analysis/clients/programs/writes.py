@@ -1,7 +1,5 @@
 """The `write` operations of a user's client, and which acknowledged ones its final reads lack."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Measures what producers experienced: their latency and errors over time, and how long they were not served."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Pairs the steps that a user's client prints into operations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any

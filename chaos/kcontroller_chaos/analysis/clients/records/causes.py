@@ -6,8 +6,6 @@ apply to Apache Kafka's brokers.
 The causes and their limits are under Lost records in docs/2-other-uses/kafka-records.md.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Mapping

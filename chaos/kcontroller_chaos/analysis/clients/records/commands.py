@@ -1,7 +1,5 @@
 """What the `command` clients of a campaign reported about Kafka records, and what they may have left unreported."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Counts the operations that clients completed, while another reader passes over them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 

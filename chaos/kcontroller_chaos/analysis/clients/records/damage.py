@@ -3,8 +3,6 @@
 With the scope `unflushed`, a record is safe once the broker must have flushed it (docs/2-other-uses/kafka-records.md).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ After a restart, the downtime lasts until the new process prints its first send.
 time: it precedes the client's start-up without `ready`, and may wait for the cluster with it.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

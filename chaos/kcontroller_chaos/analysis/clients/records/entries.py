@@ -1,7 +1,5 @@
 """The entries of the ledger: what is known of one record, one log and one partition."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple

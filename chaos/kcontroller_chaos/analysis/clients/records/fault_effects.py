@@ -1,7 +1,5 @@
 """Measures the errors and the latency that writing clients met during each fault (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Compares what clients wrote and read with the final logs, and attributes each difference to its cause."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass

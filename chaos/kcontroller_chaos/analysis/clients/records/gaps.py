@@ -8,8 +8,6 @@
 The partition cannot have been unserved for longer than the gap. Nothing is known about it while its producers are idle.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence

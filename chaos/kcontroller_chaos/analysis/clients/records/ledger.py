@@ -3,8 +3,6 @@
 It keeps one entry per record, however many consumers and replicas returned that record.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace

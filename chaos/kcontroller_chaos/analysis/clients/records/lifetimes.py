@@ -1,7 +1,5 @@
 """When a topic was meant to accept writes. A send that fails at another time shows no outage."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 

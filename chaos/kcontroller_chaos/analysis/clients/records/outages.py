@@ -1,7 +1,5 @@
 """Collects the outages of all partitions, and gives each fault the longest (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Takes the `acks` of a user's producer from the relay's log, where the producer did not report it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Compares the replicas of a partition after healing, and finds those that are stuck."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import zip_longest
 

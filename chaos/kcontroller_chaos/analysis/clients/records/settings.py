@@ -1,7 +1,5 @@
 """Which values a Kafka setting may have had during a run, and when unclean elections were allowed."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from functools import partial

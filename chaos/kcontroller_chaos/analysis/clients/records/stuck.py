@@ -1,7 +1,5 @@
 """Finds the outages of a user's clients that no successful write ended (docs/4-internals/figures.md)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass

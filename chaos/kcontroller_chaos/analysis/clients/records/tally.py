@@ -1,7 +1,5 @@
 """Collects the checks of one record invariant, and turns them into its verdict."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any
 

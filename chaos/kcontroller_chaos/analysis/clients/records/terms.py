@@ -1,7 +1,5 @@
 """The leaders of a partition, and which missing records each of them explains."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from math import inf
 

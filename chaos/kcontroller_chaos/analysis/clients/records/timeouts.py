@@ -1,7 +1,5 @@
 """The timeouts on which a measured outage depends, and the writes that a producer abandoned because of them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from kcontroller_chaos.analysis.clients.records.entries import PartitionLedger, Produced

@@ -3,8 +3,6 @@
 A long value is stored in a short form, which identifies it as well.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """Records are bytes: a client that prints them exactly gets a verdict, and one that decodes them with loss gets none."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The record checks of a campaign whose producer or consumer is a `command`."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

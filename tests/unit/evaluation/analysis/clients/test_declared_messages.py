@@ -1,7 +1,5 @@
 """What `expect` and `expect_final` require of a tracked topic: no other message, the order, and the final values."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.tracked import (

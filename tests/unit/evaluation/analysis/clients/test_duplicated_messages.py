@@ -1,7 +1,5 @@
 """`no_duplicates` on a tracked topic: copies in the log, and repeats at a consumer."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.tracked import NO_DUPLICATES

@@ -1,7 +1,5 @@
 """A consumer that exits by itself. The fault lasts from 10 to 20 s, and the producer sends a record at 5 s."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.evaluation.parts import operations_part

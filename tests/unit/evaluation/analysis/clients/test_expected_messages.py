@@ -1,7 +1,5 @@
 """A campaign's `expect`: its keys, and where a violation ends and `unknown` begins."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.logs import Log

@@ -1,7 +1,5 @@
 """A long value is stored in a short form, and gets the verdict of the whole value."""
 
-from __future__ import annotations
-
 import base64
 import json
 

@@ -1,7 +1,5 @@
 """`nothing_lost` on a tracked topic: what is lost, and what cannot be verified."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.tracked import NOTHING_LOST

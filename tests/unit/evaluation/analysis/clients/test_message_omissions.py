@@ -1,7 +1,5 @@
 """A record check says what it could not compare in a topic."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.tracked import (

@@ -1,7 +1,5 @@
 """Each excuse of the record invariants, on both sides of its border, and what a run reports instead of `held`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The record invariants and figures, on small histories of one partition with the replicas 1, 2 and 3."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

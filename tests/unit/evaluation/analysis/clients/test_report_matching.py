@@ -1,7 +1,5 @@
 """Which record and which message a client's report refers to."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

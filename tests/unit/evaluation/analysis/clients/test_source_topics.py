@@ -1,7 +1,5 @@
 """What the log of an `expect` entry's `source` proves about the output, and what it leaves unknown."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.applications.arrivals import Arrivals

@@ -1,7 +1,5 @@
 """Clients that do not recover, against the rules in docs/4-internals/figures.md. The clients are stopped at 60 s."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.analysis.clients.analysis import analyse

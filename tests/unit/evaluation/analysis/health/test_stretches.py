@@ -1,7 +1,5 @@
 """Deadlines within stretches, and the impairments of faults that the model does not know."""
 
-from __future__ import annotations
-
 from kcontroller_chaos.analysis.health.backlogs import backlogs
 from kcontroller_chaos.analysis.health.cluster import health
 from kcontroller_chaos.analysis.intervals import ALWAYS, Slowdown, Stretches

@@ -1,7 +1,5 @@
 """Which quick failure of a client counts as its second in a row."""
 
-from __future__ import annotations
-
 import pytest
 
 from kcontroller_chaos.invariants._duties.clients import _closes_explain, _fails_again
