@@ -3,12 +3,10 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.runtime.nursery import Nursery
-
-T = TypeVar("T")
 
 
 class FailureMonitor:
@@ -60,7 +58,7 @@ class FailureMonitor:
             self.reported = True
             raise EnvironmentFailure(self.failure.what, where=self.failure.where)
 
-    async def guard(self, work: Coroutine[Any, Any, T]) -> T:
+    async def guard[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Runs `work`. On a fatal failure, cancels it and raises EnvironmentFailure."""
 
         async def raise_on_failure() -> None:

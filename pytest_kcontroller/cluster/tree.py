@@ -5,7 +5,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import chain
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.model.cluster import (
     NO_LEADER,
@@ -50,9 +50,6 @@ from pytest_kcontroller.zookeeper.znodes import (
     state_path,
     topic_path,
 )
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 WHOLE_CLUSTER = "cluster"
 """The subject of a reason that concerns no single partition."""
@@ -254,7 +251,7 @@ class _Decoder:
     def __init__(self) -> None:
         self.errors: dict[str, str] = {}
 
-    def decode(self, keys: Sequence[K], nodes: Sequence[Node | None], read: Callable[[K, Node], V]) -> dict[K, V]:
+    def decode[K, V](self, keys: Sequence[K], nodes: Sequence[Node | None], read: Callable[[K, Node], V]) -> dict[K, V]:
         """Returns the decoded value of each znode that exists and is valid."""
         values: dict[K, V] = {}
         for key, node in zip(keys, nodes, strict=True):

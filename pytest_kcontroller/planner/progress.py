@@ -1,9 +1,6 @@
 """How far a plan has come."""
 
 from collections.abc import Collection, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class Progress:
@@ -12,7 +9,7 @@ class Progress:
     def __init__(self) -> None:
         self.text = "planning"
 
-    def track(self, stage: str, items: Collection[T]) -> Iterator[T]:
+    def track[T](self, stage: str, items: Collection[T]) -> Iterator[T]:
         """Yields the items, and describes the stage with the share of them that is done."""
         for done, item in enumerate(items):
             self.text = f"{stage}: {100 * done // len(items)} %"

@@ -14,12 +14,10 @@ from collections.abc import Callable, Coroutine
 from contextvars import Context, copy_context
 from heapq import heappop, heappush
 from types import FrameType, TracebackType
-from typing import Any, NoReturn, Self, TypeVar
+from typing import Any, NoReturn, Self
 
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.runtime.nursery import wait_done
-
-T = TypeVar("T")
 
 HANDLES_PER_INSTANT = 1_000_000
 """More callbacks than this at one instant of simulated time count as a busy loop."""
@@ -155,7 +153,7 @@ class SimLoop(asyncio.AbstractEventLoop):
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
 
-    def create_task(
+    def create_task[T](
         self,
         coro: Coroutine[Any, Any, T],
         *,
@@ -341,7 +339,7 @@ class Scheduler:
         elif waiting := self.waiting():
             raise StuckError("nothing is scheduled", self.now_us, waiting)
 
-    def run_until_complete(self, task: asyncio.Task[T]) -> T:
+    def run_until_complete[T](self, task: asyncio.Task[T]) -> T:
         """Runs until `task` is done, and returns its result or raises its exception. Raises StuckError."""
         self._run(None, task.done)
         if not task.done():

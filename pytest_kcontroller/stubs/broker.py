@@ -6,7 +6,7 @@ Like a node, it runs on real sockets or in a simulation.
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from pytest_kcontroller.broker.registration import register
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
@@ -42,9 +42,6 @@ from pytest_kcontroller.zookeeper.znodes import (
     decode_broker,
     decode_controller,
 )
-
-R = TypeVar("R", bound=Response)
-T = TypeVar("T")
 
 ANY_PORT = Address("127.0.0.1", 0)
 RESPONSE_TIMEOUT_S = 30.0
@@ -183,7 +180,7 @@ class StubBroker:
             store.session.abandon()
             raise
 
-    async def _await_zookeeper(self, work: Awaitable[T], limit_s: float | None) -> T:
+    async def _await_zookeeper[T](self, work: Awaitable[T], limit_s: float | None) -> T:
         """Awaits a ZooKeeper operation. Raises EnvironmentFailure if it fails or times out."""
         try:
             async with within(limit_s):
@@ -320,7 +317,7 @@ class StubBroker:
                 epoch = result.partition_epoch
                 self.replicas[tp] = replace(self.replicas[tp], isr=result.isr, partition_epoch=epoch)
 
-    async def send_to_controller(
+    async def send_to_controller[R: Response](
         self, request: Request[R], version: int | None = None, timeout_s: float = RESPONSE_TIMEOUT_S
     ) -> R:
         """Sends a request to the controller that ZooKeeper names.

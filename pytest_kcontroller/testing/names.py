@@ -6,12 +6,9 @@ from dataclasses import dataclass
 from itertools import chain, count, islice
 from os import PathLike
 from pathlib import Path
-from typing import TypeVar
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model import lookalike_racks
-
-T = TypeVar("T", int, str)
 
 MAX_ID = 2**31 - 1
 BROKERS = "brokers"

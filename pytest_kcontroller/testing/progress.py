@@ -10,11 +10,9 @@ import os
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Self
 
 from pytest_kcontroller.testing.rules import Case
-
-T = TypeVar("T")
 
 MIN_POLL_S = 0.01
 _MAX_POLL_S = 0.05
@@ -34,7 +32,7 @@ class Timer:
         self._numbers = memoryview(memory)[offset : offset + _TIMER_SIZE].cast("d")
         self._calls_left = 0
 
-    def timed(self, case: Case, batch: int, call: Callable[[], T], weight: int = 1) -> T:
+    def timed[T](self, case: Case, batch: int, call: Callable[[], T], weight: int = 1) -> T:
         """Runs a plugin call in the worker. A batch has up to `batch` calls, and this one counts as `weight`."""
         numbers = self._numbers
         data = marshal.dumps(case)

@@ -9,7 +9,7 @@ from typing import Any
 
 from pytest_kcontroller.model.topic_names import collide
 from pytest_kcontroller.model.topology import is_rack_name
-from pytest_kcontroller.testing.names import BROKERS, MAX_ID, RACKS, TOPICS, Names, Pool, T
+from pytest_kcontroller.testing.names import BROKERS, MAX_ID, RACKS, TOPICS, Names, Pool
 
 Document = Mapping[str, Any]
 
@@ -106,18 +106,18 @@ def _topics(own: Sequence[str], named: Pool[str], turn: int) -> dict[str, str]:
     return renamed
 
 
-def _mixed(pool: Pool[T], turn: int, wanted: int = 1) -> Iterator[T]:
+def _mixed[T: (int, str)](pool: Pool[T], turn: int, wanted: int = 1) -> Iterator[T]:
     """Yields one name of each group alternately, starting after the `wanted` names of each earlier turn."""
     offset = turn * max(1, wanted // max(1, len(pool.groups)))
     groups = [_rotated(group, offset) for group in pool.groups]
     return iter(_distinct(name for names in zip_longest(*groups) for name in names if name is not None))
 
 
-def _rotated(names: Sequence[T], offset: int) -> list[T]:
+def _rotated[T: (int, str)](names: Sequence[T], offset: int) -> list[T]:
     rotated = deque(names)
     rotated.rotate(-offset)
     return list(rotated)
 
 
-def _distinct(names: Iterable[T]) -> list[T]:
+def _distinct[T: (int, str)](names: Iterable[T]) -> list[T]:
     return list(dict.fromkeys(names))

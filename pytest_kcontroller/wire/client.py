@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
-from typing import TypeVar, cast
+from typing import cast
 
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream, Transport
@@ -13,9 +13,6 @@ from pytest_kcontroller.wire.frames import read_frame
 from pytest_kcontroller.wire.headers import framed_request, response_body
 from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey
-
-R = TypeVar("R", bound=Response)
-T = TypeVar("T")
 
 _API_VERSIONS = ApiKey.API_VERSIONS
 _UNSUPPORTED = ErrorCode.UNSUPPORTED_VERSION.to_bytes(2, "big")
@@ -36,7 +33,9 @@ class RequestClient:
         self._lock = asyncio.Lock()
         self._correlation_id = 0
 
-    async def request(self, message: Request[R], *, version: int | None = None, timeout_us: int | None = None) -> R:
+    async def request[R: Response](
+        self, message: Request[R], *, version: int | None = None, timeout_us: int | None = None
+    ) -> R:
         """Sends `message` in `version` (default: the newest) and returns the response.
 
         Raises ConnectionClosedError if the connection fails or no response arrives within `timeout_us` (None: no
@@ -44,11 +43,13 @@ class RequestClient:
         """
         return await self._guarded(self._exchange, message, version, timeout_us)
 
-    async def send(self, message: Request[R], *, version: int | None = None, timeout_us: int | None = None) -> None:
+    async def send[R: Response](
+        self, message: Request[R], *, version: int | None = None, timeout_us: int | None = None
+    ) -> None:
         """Sends a request that has no response (Produce with acks=0). Raises ConnectionClosedError like `request`."""
         await self._guarded(self._write, message, version, timeout_us)
 
-    async def _guarded(
+    async def _guarded[R: Response, T](
         self,
         step: Callable[[Request[R], int], Awaitable[T]],
         message: Request[R],
@@ -68,7 +69,7 @@ class RequestClient:
                 self.close()
                 raise
 
-    async def _write(self, message: Request[R], version: int) -> Stream:
+    async def _write[R: Response](self, message: Request[R], version: int) -> Stream:
         if self._stream is None:
             self._stream = await self._transport.connect(self.address)
         stream = self._stream
@@ -80,7 +81,7 @@ class RequestClient:
         await stream.drain()
         return stream
 
-    async def _exchange(self, message: Request[R], version: int) -> R:
+    async def _exchange[R: Response](self, message: Request[R], version: int) -> R:
         payload = await read_frame(await self._write(message, version))
         api = APIS[message.API_KEY]
         tagged = version >= api.flexible_from

@@ -72,9 +72,7 @@ class LegacyReassign(_Plan):
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         return replace(
-            super(LegacyReassign, cls).generate_random(
-                at, draw
-            ),  # slots=True replaces the class that super() would use
+            super().generate_random(at, draw),
             replicas=() if draw.random() < NO_OP else at.unchecked_replicas(draw, MAX_REPLICAS),
             overwrite=draw.random() < OVERWRITE,
         )

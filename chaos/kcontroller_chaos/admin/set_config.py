@@ -14,7 +14,7 @@ from pytest_kcontroller.broker.clients.incremental_alter_configs import Operatio
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
 from pytest_kcontroller.cluster.admin.requests import check_response
 from pytest_kcontroller.cluster.capabilities import REPORTS, ZNODES
-from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster, R
+from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka.config import is_dynamic_only_in_kafka
 from pytest_kcontroller.infra.timing import scaled
@@ -25,7 +25,7 @@ from pytest_kcontroller.model.process_states import PAUSED
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
-from pytest_kcontroller.wire.message import Request
+from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.wire.messages import AlterableConfig, AlterConfigsResource, IncrementalAlterConfigsRequest
 from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS
 
@@ -121,7 +121,7 @@ class SetConfig(AdminAction):
         return cls(setting=name if topic else TOPIC_KEYS[name].synonym, value=value, topic=topic)
 
 
-async def _send_to_broker(cluster: Cluster, message: Request[R]) -> R:
+async def _send_to_broker[R: Response](cluster: Cluster, message: Request[R]) -> R:
     """Like `send_to_controller`, for a request that only Kafka's brokers can validate. Any of them serves it."""
     registered = (await cluster.tree()).brokers
     usable = [node for node in cluster.running if node in registered and cluster.process_state(node) != PAUSED]

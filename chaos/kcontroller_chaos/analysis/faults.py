@@ -7,7 +7,7 @@ workload excuses nothing about the cluster, so `attempts` and its subsets leave 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from functools import lru_cache
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from kcontroller_chaos.analysis.actions import Action, disruptive_actions
 from kcontroller_chaos.analysis.intervals import FOREVER, Span, end_us, seconds
@@ -39,8 +39,6 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.utils.wording import abridge, inflect
-
-E = TypeVar("E", bound=Effect)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -94,7 +92,7 @@ class FaultPeriod:
         """The period in which it may have been in effect."""
         return self.asked_us, self.to_us + (RECORD_SLACK_US if self.fault is None else 0)
 
-    def effects_of(self, kind: type[E]) -> list[E]:
+    def effects_of[E: Effect](self, kind: type[E]) -> list[E]:
         return [effect for effect in self.effects if isinstance(effect, kind)]
 
     def has(self, *kinds: type[Effect]) -> bool:

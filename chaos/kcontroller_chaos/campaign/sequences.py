@@ -3,12 +3,10 @@
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Sequence
 from itertools import accumulate
-from typing import TypeVar, overload
-
-T = TypeVar("T")
+from typing import overload
 
 
-class LazySequence(Sequence[T]):
+class LazySequence[T](Sequence[T]):
     """A sequence that computes an item from its index each time the item is read."""
 
     def __init__(self, indexes: range, item: Callable[[int], T]) -> None:
@@ -28,7 +26,7 @@ class LazySequence(Sequence[T]):
         return self._item(self._indexes[index])
 
 
-class Chain(LazySequence[T]):
+class Chain[T](LazySequence[T]):
     """Several sequences as one, without a copy of their items."""
 
     def __init__(self, parts: Iterable[Sequence[T]]) -> None:

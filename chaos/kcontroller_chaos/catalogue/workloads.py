@@ -4,7 +4,7 @@ import inspect
 import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from kcontroller_chaos.catalogue.key import WORKLOAD_TYPES, InvalidKeyError, Key, check_values, parameters
 from kcontroller_chaos.workloads import Workload
@@ -15,8 +15,6 @@ from pytest_kcontroller.plugin.failures import INTERRUPTS
 from pytest_kcontroller.plugin.misspellings import misspelt_override
 from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.utils.text import safe_repr
-
-T = TypeVar("T")
 
 RESERVED_KINDS = ("admin", "none")
 """The kinds of `[[workload]]` entries that are not client workloads."""
@@ -40,7 +38,7 @@ class WorkloadKind:
         names = field_names(self.declared)
         return self.call(lambda: self.declared(**{names[key]: value for key, value in values.items()}))
 
-    def call(self, plugin_code: Callable[[], T]) -> T:
+    def call[T](self, plugin_code: Callable[[], T]) -> T:
         """Calls a method of the workload while a file is loaded. Raises InvalidKeyError if it raises or hangs."""
         try:
             return load_with_timeout(self.declared.__module__, plugin_code)

@@ -35,7 +35,7 @@ STOP_MARGIN_S = 1.0
 KILL_S = 2.0
 """The time from SIGKILL to the exit."""
 POLL_US = 10_000
-_SESSION_ELSEWHERE = object()
+_SESSION_ELSEWHERE = sentinel("_SESSION_ELSEWHERE")
 """In `Injection.kept` if the fault spares a process that may hold the session."""
 
 

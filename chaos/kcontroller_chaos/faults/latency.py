@@ -85,7 +85,7 @@ duration_s = 3
         if self.jitter_ms and (total_ms := self.delay_ms + self.jitter_ms) > MAX_WITH_JITTER_MS:
             what = f"delay and jitter add up to {total_ms} ms; more than {MAX_WITH_JITTER_MS} ms cannot be observed"
             return "delay_ms", what, "lower one of them"
-        return super(Latency, self).check_placement(at)  # zero-argument super() fails with slots=True
+        return super().check_placement(at)
 
     def within_s(self, on: Injection) -> float:
         # A connect plus a request takes four delays. Allow for retries: other faults may stop the peer repeatedly.

@@ -108,7 +108,7 @@ duration_s = 3
             )
             what = f"{total}; observing the fault needs {MIN_PAUSE_US // 1000} ms"
             return "average_size", what, "use smaller chunks, or a longer `delay_us`"
-        return super(Slicer, self).check_placement(at)  # zero-argument super() fails with slots=True
+        return super().check_placement(at)
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:

@@ -5,13 +5,10 @@ cannot change a result.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 from weakref import WeakKeyDictionary
 
 from kcontroller_chaos.history.read import History
-
-Item = TypeVar("Item")
-State = TypeVar("State")
 
 
 class _Fold(NamedTuple):
@@ -26,7 +23,7 @@ class Table:
     def __init__(self) -> None:
         self._entries: dict[Hashable, tuple[object, list[Any]]] = {}
 
-    def get(
+    def get[Item](
         self,
         subject: Hashable,
         inputs: object,
@@ -57,7 +54,7 @@ class Memo:
         """Makes this the memo of `history`. What was derived from earlier histories may change, so use them no more."""
         _MEMOS[history] = self
 
-    def fold(
+    def fold[Item, State](
         self,
         name: Hashable,
         items: Sequence[Item],
@@ -78,7 +75,7 @@ class Memo:
         self._folds[name] = _Fold(given, items, last.state)
         return cast(State, last.state)
 
-    def select(self, name: Hashable, items: Sequence[Item], is_wanted: Callable[[Item], bool]) -> Sequence[Item]:
+    def select[Item](self, name: Hashable, items: Sequence[Item], is_wanted: Callable[[Item], bool]) -> Sequence[Item]:
         """Returns the wanted items. `is_wanted` may read only the item."""
         return self.fold(name, items, list[Item], lambda found, more: found.extend(filter(is_wanted, more)))
 

@@ -3,15 +3,12 @@
 import errno
 from bisect import bisect_right
 from collections.abc import Callable, Sequence
-from typing import TypeVar
 
 from pytest_kcontroller.broker.log.errors import LogError
 from pytest_kcontroller.runtime.ports import Disk
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.records import HEADER_SIZE, BatchHeader, InvalidBatchError, read_header, validate_batch
-
-T = TypeVar("T")
 
 DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
 RECOVERY_READ_BYTES = 1 << 20
@@ -114,7 +111,7 @@ class Segment:
     def flush(self) -> None:
         self._io(lambda: self._disk.flush(self._path))
 
-    def _io(self, operation: Callable[[], T], tolerated: Sequence[int] = ()) -> T:
+    def _io[T](self, operation: Callable[[], T], tolerated: Sequence[int] = ()) -> T:
         if self.closed:
             raise LogError(ErrorCode.KAFKA_STORAGE_ERROR, f"{self._path} is deleted or offline")
         try:

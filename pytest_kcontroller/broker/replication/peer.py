@@ -1,14 +1,11 @@
 """A connection to another broker on the data plane."""
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from pytest_kcontroller.model.cluster import Address, TopicPartition
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Transport
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.message import Request, Response
-
-R = TypeVar("R", bound=Response)
 
 
 class Peer:
@@ -23,7 +20,7 @@ class Peer:
         self._client_id = client_id
         self._client: RequestClient | None = None
 
-    async def request(self, message: Request[R], timeout_us: int) -> R:
+    async def request[R: Response](self, message: Request[R], timeout_us: int) -> R:
         """Returns the response. Raises ConnectionClosedError."""
         if (address := self._address()) is None:
             raise ConnectionClosedError(f"the address of broker {self.id} is unknown")

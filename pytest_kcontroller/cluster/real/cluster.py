@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from functools import cached_property, partial
 from pathlib import Path
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings, gather_all
 from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, SIZED_DISKS, Clients, ZooKeeperBytes
@@ -38,8 +38,6 @@ from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit, r
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
 from pytest_kcontroller.zookeeper.session import Exists, ZkSession
-
-T = TypeVar("T")
 
 
 class RealCluster(BaseCluster):
@@ -199,12 +197,12 @@ class RealCluster(BaseCluster):
         self.monitor.check()
         await started(self._servers.admin, "ZooKeeper session").renew()
 
-    async def write(self, what: str, work: Callable[[ZkSession], Awaitable[T]]) -> T:
+    async def write[T](self, what: str, work: Callable[[ZkSession], Awaitable[T]]) -> T:
         if self.settings.peer_proxies:  # the session may be moving to another server, and only reads are retried
             await self.read(lambda session: session.submit(Exists("/")))
         return await super().write(what, work)
 
-    async def unless_failed(self, work: Coroutine[Any, Any, T]) -> T:
+    async def unless_failed[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Runs `work`. If the infrastructure fails, cancels it and raises EnvironmentFailure."""
         return await self.monitor.guard(work)
 

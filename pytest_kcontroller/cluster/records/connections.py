@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE, Cluster
@@ -15,8 +14,6 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.headers import HARNESS_CLIENT
 from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersionsRequest
-
-R = TypeVar("R", bound=Response)
 
 FIRST_PRODUCE_VERSION = 3
 """The first Produce version with message format v2 (Kafka 0.11, KIP-98)."""
@@ -62,7 +59,7 @@ class Connection:
             )
         self.versions = versions
 
-    async def request(self, message: Request[R], timeout_s: float, *, max_version: int | None = None) -> R:
+    async def request[R: Response](self, message: Request[R], timeout_s: float, *, max_version: int | None = None) -> R:
         """Returns the response. Raises ClientError with NETWORK_EXCEPTION if none arrives."""
         await self.open(timeout_s)
         version = self._version(message.API_KEY)
@@ -70,7 +67,7 @@ class Connection:
         with self._closing_on_failure():
             return await self._client.request(message, version=version, timeout_us=round(timeout_s * 1e6))
 
-    async def send(self, message: Request[R], timeout_s: float) -> None:
+    async def send[R: Response](self, message: Request[R], timeout_s: float) -> None:
         """Sends a request that has no response."""
         await self.open(timeout_s)
         version = self._version(message.API_KEY)

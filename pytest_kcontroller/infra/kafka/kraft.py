@@ -21,7 +21,7 @@ class KraftSettings(BrokerSettings):
 
     @property
     def values(self) -> dict[str, str]:
-        values = super(KraftSettings, self).values
+        values = super().values
         kept = {name: value for name, value in values.items() if not name.startswith(_OF_ZOOKEEPER)}
         return {"node.id": str(self.id), **kept}
 

@@ -3,13 +3,11 @@
 import asyncio
 from collections.abc import Callable, Collection, Coroutine, Sequence
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.timeouts import within
-
-T = TypeVar("T")
 
 GRACE_S = 0.2
 """How much longer than the other servers a silent one is waited for. It is not scaled, because it prolongs faults."""
@@ -24,7 +22,7 @@ class Members:
         self._silent: set[Address] = set()
         """Servers that were slow to fail their last request."""
 
-    async def query(self, request: Callable[[Address], Coroutine[Any, Any, T | None]]) -> dict[Address, T]:
+    async def query[T](self, request: Callable[[Address], Coroutine[Any, Any, T | None]]) -> dict[Address, T]:
         """Returns the responses by server. `request` has its own timeout, and returns None if there is no response.
 
         Paused servers are skipped. A server that timed out is asked again each time, so that its return is noticed, but it

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.outages import Outages
@@ -15,15 +15,12 @@ class _OfSetup(Protocol):
     def setup(self) -> str: ...
 
 
-T = TypeVar("T", bound=_OfSetup)
-
-
 def view_of(summary: Summary, rows: Sequence[CampaignRow]) -> Summary:
     """Returns a summary with a setup for each row, named by its key, and with the `CampaignFigures` of these rows."""
     figures = summary.campaign_figures or CampaignFigures()
     keys = {row.key for row in rows}
 
-    def own(entries: Iterable[T]) -> tuple[T, ...]:
+    def own[T: _OfSetup](entries: Iterable[T]) -> tuple[T, ...]:
         return tuple(entry for entry in entries if entry.setup in keys)
 
     setups = {setup.name: setup for setup in summary.setups}

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TypeVar
 
 from kcontroller_chaos.history.operations import FAIL, OK, PROBE
 from kcontroller_chaos.workloads._records import complete_batch, invoke_batch
@@ -26,8 +25,6 @@ from pytest_kcontroller.wire.messages import (
     ProduceRequest,
     TopicProduceData,
 )
-
-R = TypeVar("R", bound=Response)
 
 OLD_VERSION = 0.15
 """The share of requests that have a random version instead of the newest."""
@@ -81,7 +78,7 @@ class Sender:
                     known.end = max(0, result.high_watermark)
         return errors
 
-    async def request(self, to: Connection, request: Request[R]) -> R:
+    async def request[R: Response](self, to: Connection, request: Request[R]) -> R:
         return await self._exchange(to, request, self._version(request))
 
     async def write(self, to: Connection, tps: Sequence[TopicPartition]) -> None:
@@ -137,7 +134,7 @@ class Sender:
         is_rejected = proves_not_appended(code, ACKS_ALL if is_old else acks)
         return Sent(type="fail" if is_rejected else "info", error=ClientError(code, "").error)
 
-    def _version(self, request: Request[R]) -> int:
+    def _version[R: Response](self, request: Request[R]) -> int:
         api = APIS[request.API_KEY]
         return (
             self._draw.randint(api.min_version, api.max_version)
@@ -145,7 +142,9 @@ class Sender:
             else api.max_version
         )
 
-    async def _exchange(self, to: Connection, request: Request[R], version: int | None, wait_ms: int = 0) -> R:
+    async def _exchange[R: Response](
+        self, to: Connection, request: Request[R], version: int | None, wait_ms: int = 0
+    ) -> R:
         operation = self._on.invoke(PROBE, api=APIS[request.API_KEY].name, node=to.node)
         try:
             response = await to.request(request, self._timeout_s + wait_ms / 1000, max_version=version)

@@ -24,7 +24,7 @@ from pytest_kcontroller.model.history import (
     TestAction,
     WorkloadStarted,
 )
-from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION, KafkaSetting, Value
+from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION, KafkaSetting
 from pytest_kcontroller.model.topic_config import TOPIC_KEYS
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,
@@ -69,7 +69,7 @@ class Settings:
         self._created_us = {change.name: change.write.t_us for change in reversed(self._facts.topics)}
         self._timelines: dict[tuple[str, str], list[tuple[Span, set[Any]]]] = {}
 
-    def static(self, setting: KafkaSetting[Value]) -> Value:
+    def static[Value: (bool, int)](self, setting: KafkaSetting[Value]) -> Value:
         return setting.of(self._static)
 
     def may_compact(self, topic: str) -> bool:
@@ -91,7 +91,9 @@ class Settings:
                 if name.removeprefix("log.").startswith(prefix):
                     yield str(value)
 
-    def possible(self, setting: KafkaSetting[Value], topic: str, from_us: int, to_us: int) -> set[Value]:
+    def possible[Value: (bool, int)](
+        self, setting: KafkaSetting[Value], topic: str, from_us: int, to_us: int
+    ) -> set[Value]:
         """Returns the values that any node may have used for the topic in this period."""
         key = (setting.name, topic)
         if key not in self._timelines:
@@ -109,7 +111,9 @@ class Settings:
         spans = ((step.t_us, later.t_us) for step, later in pairwise(steps) if step.values == {True} and step.readable)
         return ALWAYS.within(merged(spans))
 
-    def _timeline(self, setting: KafkaSetting[Value], topic: str) -> Iterator[tuple[Span, set[Value]]]:
+    def _timeline[Value: (bool, int)](
+        self, setting: KafkaSetting[Value], topic: str
+    ) -> Iterator[tuple[Span, set[Value]]]:
         first, *steps = self._steps(setting, topic)
         since_us = first.t_us
         values = first.values
@@ -123,7 +127,7 @@ class Settings:
                 values = step.values
         yield (since_us, FOREVER), values
 
-    def _steps(self, setting: KafkaSetting[Value], topic: str) -> Iterator[_Step]:
+    def _steps[Value: (bool, int)](self, setting: KafkaSetting[Value], topic: str) -> Iterator[_Step]:
         """Yields the values that the setting may have for the topic, at the start and after each change.
 
         A topic's config is read directly. The controller reads that of the brokers only after a notification.
@@ -158,7 +162,7 @@ class Settings:
             else:
                 yield _Step(change.write.t_us, {own}, is_own=True, readable=not corrupt)
 
-    def _defaults(self, setting: KafkaSetting[Value], znodes: _Znodes) -> set[Value]:
+    def _defaults[Value: (bool, int)](self, setting: KafkaSetting[Value], znodes: _Znodes) -> set[Value]:
         """Returns the value of each broker for a topic that sets none."""
         parsed = {path: setting.parse(values.get(setting.name)) for path, values in znodes.items()}
         own = {value for path, value in parsed.items() if path.startswith(BROKER_CONFIG_PREFIX) and value is not None}
