@@ -24,6 +24,8 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.platforms import SIM_OPTION, TERMINATION_SIGNALS, require_posix
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 from pytest_kcontroller.utils.variables import variable_notes
+lazy from pytest_kcontroller.plugin.child_processes import other_copy_notes
+lazy from pytest_kcontroller.utils.suggestions import nearest
 
 __all__ = ["exit_status_of", "main"]
 
@@ -114,15 +116,11 @@ def _run(argv: Sequence[str] | None) -> int:
 
 
 def _note_other_copies(modules: Sequence[str]) -> None:
-    from pytest_kcontroller.plugin.child_processes import other_copy_notes
-
     for note in other_copy_notes(modules):
         print_note(note)
 
 
 def _command_hint(word: str, commands: Iterable[str]) -> str:
-    from pytest_kcontroller.utils.suggestions import nearest
-
     if word not in COMMANDS_OF_VERB:
         return nearest(word, commands)
     meant = " or ".join(f"`kcontroller {command} {word}`" for command in COMMANDS_OF_VERB[word])

@@ -11,6 +11,10 @@ from typing import Any
 from kcontroller_chaos import backends
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED
+lazy from pytest_kcontroller.cli.unused_plugins import note_unused_in_cluster
+lazy from pytest_kcontroller.cluster.controllers import MAX_CONTROLLERS
+lazy from pytest_kcontroller.infra.kafka.sources import selected_source
+lazy from pytest_kcontroller.plugin.manager import load_plugins
 
 CHOICE_FORMS = 'NAME, NAME:KEY=VALUE,KEY=VALUE or a JSON object with "name"'
 _NAME_BEFORE_OPTIONS = re.compile(r"([^=]*):(?=[^=:]*=)")
@@ -47,9 +51,6 @@ def chosen_backend(args: argparse.Namespace) -> str | None:
 
     Also makes the paths in `args.kafka_release` absolute.
     """
-    from pytest_kcontroller.cluster.controllers import MAX_CONTROLLERS
-    from pytest_kcontroller.infra.kafka.sources import selected_source
-
     name: str | None = args.backend
     if args.controllers is not None and not 0 <= args.controllers <= MAX_CONTROLLERS:
         raise UsageError(f"must be 0 to {MAX_CONTROLLERS}, not {args.controllers}", where="--controllers")
@@ -115,8 +116,6 @@ def plugin_choices(args: argparse.Namespace) -> dict[str, Any]:
 
 def checked_plugin_choices(args: argparse.Namespace) -> dict[str, Any]:
     """Returns the `plugin_choices` that were given, after creating each plugin once. Raises UsageError."""
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     choices: dict[str, Any] = plugin_choices(args) | {"plugins": tuple(args.plugin)}
     if choices["selectors"] or choices["assignment"] is not None:
         plugins = load_plugins(args.plugin)
@@ -130,9 +129,6 @@ def note_unused_choices(modules: Sequence[str], selectors: Mapping[str, Any], as
     """Prints what has no effect in the plugins of a command that starts nodes without a campaign."""
     if not modules and not selectors and assignment is None:
         return
-    from pytest_kcontroller.cli.unused_plugins import note_unused_in_cluster
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     note_unused_in_cluster(load_plugins(modules), modules, selectors, assignment)
 
 

@@ -7,6 +7,9 @@ from kcontroller_chaos import backends
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.zookeeper import CONTAINER, EMBEDDED, ZOOKEEPER_KINDS
+lazy from kcontroller_chaos.search.variables import set_variables
+lazy from pytest_kcontroller.infra.proxy.server_choice import BINARY, parse_choice
+lazy from pytest_kcontroller.infra.zookeeper.source import image_of
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -43,7 +46,6 @@ def zookeeper_image(args: argparse.Namespace, backend: str) -> str | None:
     kind = backends.backend(backend).zookeeper_kind(args.zookeeper or EMBEDDED)
     if kind != CONTAINER and args.zookeeper_image is None:
         return None
-    from pytest_kcontroller.infra.zookeeper.source import image_of
 
     return image_of(kind, args.zookeeper_image, option="--zookeeper-image")
 
@@ -69,9 +71,6 @@ def exported(args: argparse.Namespace) -> AbstractContextManager[None]:
     given = {name: value for name, value in values.items() if value}
     if not given:
         return nullcontext()
-    from kcontroller_chaos.search.variables import set_variables
-    from pytest_kcontroller.infra.proxy.server_choice import BINARY, parse_choice
-
     try:
         parse_choice(args.toxiproxy or "")
     except ValueError as error:

@@ -2,15 +2,15 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import filterfalse
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.utils.wording import abridge
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.campaign.file import Campaign
-    from kcontroller_chaos.search import RunSpec
-    from pytest_kcontroller.plugin.manager import Offers, Plugins
+lazy from kcontroller_chaos.campaign.file import Campaign
+lazy from kcontroller_chaos.runner.run import cluster_settings
+lazy from kcontroller_chaos.search import RunSpec
+lazy from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
+lazy from pytest_kcontroller.plugin.manager import Offers, Plugins, selector_name, split_choice
 
 Offer = tuple[str, str]
 """The kind and the name of something that a plugin provides."""
@@ -63,17 +63,12 @@ def _offers(plugins: Plugins) -> dict[Offer, str]:
 
 
 def _chosen(plugins: Plugins, selectors: Mapping[str, Any], strategy: Any) -> Iterator[Offer]:
-    from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY
-    from pytest_kcontroller.plugin.manager import selector_name, split_choice
-
     selectors = plugins.expand_selectors(selectors)
     yield from ((_SELECTOR, selector_name(selectors, reason)) for reason in plugins.chosen_reasons(selectors))
     yield _STRATEGY, split_choice(strategy or DEFAULT_STRATEGY)[0]
 
 
 def _used_by(campaign: Campaign, spec: RunSpec) -> Iterator[Offer]:
-    from kcontroller_chaos.runner.run import cluster_settings
-
     settings = cluster_settings(campaign, spec)
     yield from _chosen(campaign.catalogue.plugins, settings.selectors, settings.strategy)
     yield from (("mutant", name) for name in (spec.mutant, *settings.kafka_compat) if name)

@@ -1,5 +1,7 @@
 """The setting `controllers`, with which built-in nodes control Kafka's brokers, and what does not work with it."""
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from pytest_kcontroller.errors import NotOnThisBackend

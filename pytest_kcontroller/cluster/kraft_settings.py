@@ -1,5 +1,7 @@
 """Refuses the settings of a cluster that need ZooKeeper or the built-in controller, for Kafka 4."""
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cluster.support import not_on_kraft

@@ -4,6 +4,8 @@ Each broker gets one more listener, whose proxy is a part of the broker's client
 clients keep the plaintext listener, whose address no other client learns.
 """
 
+from __future__ import annotations
+
 import re
 from importlib.util import find_spec
 from typing import TYPE_CHECKING

@@ -1,5 +1,7 @@
 """The state that exists only while this node is the active controller, and is discarded when it resigns (KAFKA-5310)."""
 
+from __future__ import annotations
+
 import asyncio
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any

@@ -22,6 +22,8 @@ The kind of a write is its operation (create, set, delete), the first two compon
 path. A multi is as rare as its rarest operation. A frozen node stops at once, and its outgoing data waits until `thaw`.
 """
 
+from __future__ import annotations
+
 import asyncio
 from collections import Counter
 from collections.abc import Iterable

@@ -1,5 +1,7 @@
 """The test class that checks a controller against recordings, with one test for each."""
 
+from __future__ import annotations
+
 from collections.abc import Sequence
 from os import PathLike
 from pathlib import Path

@@ -7,6 +7,8 @@ Calling a class with keywords builds a dictionary first. `fast_constructor` gene
 takes a third of the time. It fills a frozen dataclass through the descriptors of its slots.
 """
 
+from __future__ import annotations
+
 import dataclasses
 from typing import TYPE_CHECKING, Any
 

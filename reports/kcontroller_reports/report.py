@@ -1,5 +1,7 @@
 """Reads runs, summarises them and writes the report. The output is replaced completely or not at all."""
 
+from __future__ import annotations
+
 import threading
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -8,7 +10,6 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, replace
 from itertools import chain, islice
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pyspark import StorageLevel
 from pyspark.sql import DataFrame, SparkSession
@@ -33,9 +34,9 @@ from kcontroller_reports.spark.tuning import tune
 from kcontroller_reports.store import Store, merge
 from kcontroller_reports.tables import Tables, sorted_tables, with_run_columns, without_duplicates
 from pytest_kcontroller.utils.wording import pluralize
-
-if TYPE_CHECKING:
-    from kcontroller_reports.output.sections import Section
+lazy from kcontroller_reports.output.comparisons import comparisons_md, comparisons_page
+lazy from kcontroller_reports.output.page import page_html
+lazy from kcontroller_reports.output.sections import Section
 
 __all__ = [
     "JUNIT", "MARKDOWN", "PAGE", "SUMMARY", "TABLES", "Report", "check_output", "preload", "write_comparisons",
@@ -126,8 +127,6 @@ def write_report(
 
 def write_comparisons(comparisons: Sequence[Comparison], out: Location | Path) -> None:
     """Writes a report without runs, which consists of the page and the Markdown. Raises as `write_report`."""
-    from kcontroller_reports.output.comparisons import comparisons_md, comparisons_page
-
     with replacing(Location.of(out), (PAGE, MARKDOWN)) as new:
         (new / PAGE).write_bytes(comparisons_page(comparisons).encode())
         (new / MARKDOWN).write_bytes(comparisons_md(comparisons).encode())
@@ -242,9 +241,6 @@ def _write_pages(
     sections: Sequence[Section],
     shortfalls: Sequence[Shortfall],
 ) -> Overview:
-    from kcontroller_reports.output.comparisons import comparisons_md
-    from kcontroller_reports.output.page import page_html
-
     overview = build_overview(summary, shortfalls)
     (new / PAGE).write_bytes(page_html(summary, overview, comparisons, sections).encode())
     markdown = report_md(summary, overview, comparisons=comparisons_md(comparisons), sections=sections)

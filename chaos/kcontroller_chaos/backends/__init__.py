@@ -4,6 +4,8 @@ To add a backend, write a module (see `BackendModule`) and add it to `BACKENDS`.
 pick it up from there. `kcontroller --help` and every pytest start import this module, so it must stay cheap to import.
 """
 
+from __future__ import annotations
+
 import importlib
 import os
 from collections.abc import Iterable, Mapping

@@ -3,6 +3,8 @@
 Campaigns, hunts and replays execute a run through `BackendModule.execute`. Fixtures drive a `Run` themselves.
 """
 
+from __future__ import annotations
+
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from contextlib import suppress

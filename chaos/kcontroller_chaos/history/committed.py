@@ -11,6 +11,8 @@ log. Followers that receive those in a snapshot never log them.
 Source: ZAB in ZooKeeper's internals page; org.apache.zookeeper.server.quorum.Leader and Learner.
 """
 
+from __future__ import annotations
+
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -5,6 +5,8 @@ A file starts with a header (magic ZKLG, version, dbid). Each transaction has an
 preallocated, so zeros follow. Source: org.apache.zookeeper.server.persistence.FileTxnLog, zookeeper.jute.
 """
 
+from __future__ import annotations
+
 import os
 import re
 import struct

@@ -1,5 +1,7 @@
 """Treats a campaign's Kafka clients as the system under test: records their crashes, and waits for their work."""
 
+from __future__ import annotations
+
 from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -4,7 +4,7 @@ import argparse
 import sys
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
@@ -16,10 +16,18 @@ from pytest_kcontroller.cli.output.text import columns
 from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.utils.text import printable, printable_lines
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.search import Comparison, RunSpec, RunSummary
-    from pytest_kcontroller.cluster.base import ClusterSettings
+lazy from kcontroller_chaos.campaign.kafka_keys import asks_for_kafka
+lazy from kcontroller_chaos.campaign.seeds import parse_seeds
+lazy from kcontroller_chaos.comparison import storage, wording
+lazy from kcontroller_chaos.evaluation.usage import Usage
+lazy from kcontroller_chaos.runner.run import cluster_settings
+lazy from kcontroller_chaos.search import Comparison, RunSpec, RunSummary, compare, describe
+lazy from kcontroller_chaos.search.compared_variants import RELEASE_KEY, variant_spec
+lazy from pytest_kcontroller.cli.campaigns.usage import judge_usage
+lazy from pytest_kcontroller.cluster.base import ClusterSettings
+lazy from pytest_kcontroller.model.election import ElectionReason
+lazy from pytest_kcontroller.plugin.manager import selector_name
+lazy from pytest_kcontroller.runtime.platforms import usable_cpus
 
 HELP = "compare two selectors, strategies, settings or Kafka releases on the same schedules"
 
@@ -55,14 +63,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.kafka_keys import asks_for_kafka
-    from kcontroller_chaos.campaign.seeds import parse_seeds
-    from kcontroller_chaos.comparison import storage
-    from kcontroller_chaos.evaluation.usage import Usage
-    from kcontroller_chaos.search import RunSpec, compare, describe
-    from kcontroller_chaos.search.compared_variants import RELEASE_KEY
-    from pytest_kcontroller.cli.campaigns.usage import judge_usage
-
     a, b = _settings(args.a, "--a"), _settings(args.b, "--b")
     if not a and not b:
         raise UsageError("there is nothing to compare", hint="set a variant, as in --b selectors.all=least-loaded")
@@ -124,9 +124,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _note_unused(spec: RunSpec, a: dict[str, Any], b: dict[str, Any]) -> None:
     """Prints a note on unused plugins, and on variants that are the same. Raises UsageError for an invalid variant."""
-    from kcontroller_chaos.runner.run import cluster_settings
-    from kcontroller_chaos.search.compared_variants import variant_spec
-
     spec.check()
     campaign = spec.load_campaign()
     variants = [variant_spec(spec, campaign, a, "variant A"), variant_spec(spec, campaign, b, "variant B")]
@@ -141,17 +138,12 @@ def _note_unused(spec: RunSpec, a: dict[str, Any], b: dict[str, Any]) -> None:
 
 
 def _with_defaults(settings: ClusterSettings) -> ClusterSettings:
-    from pytest_kcontroller.model.election import ElectionReason
-    from pytest_kcontroller.plugin.manager import selector_name
-
     defaults = {reason.value: selector_name({}, reason) for reason in ElectionReason}
     return replace(settings, selectors={**defaults, **settings.selectors}, assignment=settings.strategy)
 
 
 def _save(comparison: Comparison, directory: Path, screen: Screen) -> None:
     """Writes comparison.json. Raises OSError only if there is no failing verdict that it would replace."""
-    from kcontroller_chaos.comparison import storage
-
     try:
         storage.write_comparison(comparison, directory)
     except OSError as error:
@@ -173,8 +165,6 @@ def _settings(pairs: list[str], option: str) -> dict[str, Any]:
 
 
 def _jobs(args: argparse.Namespace, spec: RunSpec) -> int:
-    from pytest_kcontroller.runtime.platforms import usable_cpus
-
     arguments.check_minimums(args, jobs=1)
     if spec.simulated:
         return int(args.jobs or usable_cpus())
@@ -184,8 +174,6 @@ def _jobs(args: argparse.Namespace, spec: RunSpec) -> int:
 
 
 def _print(comparison: Comparison, screen: Screen) -> None:
-    from kcontroller_chaos.comparison import wording
-
     for line in (*wording.variant_lines(comparison), f"{comparison.campaign}: {wording.pairs_line(comparison)}"):
         screen.print(printable_lines(line))
     if warning := wording.warning(comparison):

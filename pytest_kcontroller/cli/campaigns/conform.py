@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import OUTPUT_ERRORS, print_error, print_note
@@ -15,9 +15,22 @@ from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import labelled
 from pytest_kcontroller.errors import ExitCode, UsageError
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.conformance.checking import Controller, Result
+lazy from kcontroller_chaos.campaign.seeds import parse_seeds
+lazy from kcontroller_chaos.conformance import describe
+lazy from kcontroller_chaos.conformance.checking import (
+    Controller,
+    Outcome,
+    Result,
+    check_against,
+    check_recording,
+    coverage_of,
+    exit_status,
+)
+lazy from kcontroller_chaos.conformance.describe import not_compared_line
+lazy from kcontroller_chaos.conformance.fields import not_compared
+lazy from kcontroller_chaos.conformance.generator import generate
+lazy from kcontroller_chaos.conformance.recordings import read_recordings, save_recording
+lazy from kcontroller_chaos.search.coverage import Coverage
 
 HELP = "check that a controller does what Apache Kafka's does"
 DEFAULT_SEEDS = "1..5"
@@ -60,8 +73,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.conformance.checking import Controller
-
     sources = {"kafka:": args.kafka, "jars:": args.jars, "image:": args.image, "command:": args.node_command}
     source = next((f"{prefix}{value}" for prefix, value in sources.items() if value is not None), None)
     command = _Command(args, Controller(source=source, mutant=args.mutant))
@@ -78,8 +89,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _seeds(text: str) -> Sequence[int]:
-    from kcontroller_chaos.campaign.seeds import parse_seeds
-
     try:
         return parse_seeds(text)
     except ValueError as error:
@@ -88,8 +97,6 @@ def _seeds(text: str) -> Sequence[int]:
 
 class _Command:
     def __init__(self, args: argparse.Namespace, controller: Controller) -> None:
-        from kcontroller_chaos.search.coverage import Coverage
-
         self._args = args
         self._controller = controller
         self._screen = Screen(sys.stdout)
@@ -99,9 +106,6 @@ class _Command:
         self._coverage = Coverage()
 
     def replay(self) -> int:
-        from kcontroller_chaos.conformance.checking import check_recording
-        from kcontroller_chaos.conformance.recordings import read_recordings
-
         recordings = read_recordings(self._args.scenarios, self._args.names)
         self._inspect(self._controller)
         systems = ", ".join(dict.fromkeys(recording.system for recording in recordings))
@@ -112,9 +116,6 @@ class _Command:
         return self._finish()
 
     def generate(self, reference: Controller, seeds: Sequence[int]) -> int:
-        from kcontroller_chaos.conformance.checking import check_against, coverage_of
-        from kcontroller_chaos.conformance.generator import generate
-
         self._inspect(self._controller)
         self._inspect(reference)
         self._screen.print(f"{self._controller.name} against {reference.name}")
@@ -131,8 +132,6 @@ class _Command:
     @contextmanager
     def _keeping_differences(self) -> Iterator[None]:
         """After a difference, an error ends the scenarios but does not replace the exit status."""
-        from kcontroller_chaos.conformance.checking import exit_status
-
         try:
             yield
         except OUTPUT_ERRORS as error:
@@ -147,9 +146,6 @@ class _Command:
 
     def _save(self, result: Result) -> list[str]:
         """An unknown result is not saved, because its recording may be wrong."""
-        from kcontroller_chaos.conformance.checking import Outcome
-        from kcontroller_chaos.conformance.recordings import save_recording
-
         if result.outcome is Outcome.UNKNOWN or (result.outcome is Outcome.EQUAL and not self._args.keep_all):
             return []
         try:
@@ -160,16 +156,11 @@ class _Command:
         return [f"saved: {path}"]
 
     def _report(self, result: Result, *more: str) -> None:
-        from kcontroller_chaos.conformance import describe
-
         self._results.append(result)
         line = f"{result.recording.name}  {describe.headline(result)}"
         self._screen.print(line, [*describe.detail_lines(result), *more])
 
     def _finish(self) -> int:
-        from kcontroller_chaos.conformance.checking import exit_status
-        from kcontroller_chaos.conformance.describe import not_compared_line
-
         self._screen.print(not_compared_line())
         counts = Counter(result.outcome for result in self._results)
         self._screen.print(", ".join(f"{outcome}: {count}" for outcome, count in counts.items()))
@@ -187,8 +178,6 @@ class _Command:
         return {kind: self._coverage.never_reached[kind] for kind in self._reached()}
 
     def document(self) -> dict[str, Any]:
-        from kcontroller_chaos.conformance.fields import not_compared
-
         coverage = {"reached": self._reached(), "never_reached": self._never_reached()}
         return {
             "controller": self._controller.name,

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.cli import arguments
@@ -16,9 +16,14 @@ from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.step_summary import appending_errors
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.utils.text import printable
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.search import RunSpec
+lazy from kcontroller_chaos.campaign.drill_tables import KAFKA_RELEASE
+lazy from kcontroller_chaos.campaign.drills.files import SUFFIX, known_drills
+lazy from kcontroller_chaos.campaign.drills.merging import Drills
+lazy from kcontroller_chaos.campaign.secret_entries import split_secrets
+lazy from kcontroller_chaos.campaign.toml_format import document_lines
+lazy from kcontroller_chaos.catalogue import load_catalogue
+lazy from kcontroller_chaos.search import LocalExecutor, RunSpec
+lazy from pytest_kcontroller.cli.campaigns.drill_batch import DrillBatch, default_jobs
 
 HELP = "run your Kafka application through kills, rebalances and failed requests"
 PARTITIONS = 3
@@ -98,9 +103,6 @@ def _without_lines() -> Iterator[None]:
 
 
 def _list(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.drills.files import SUFFIX, known_drills
-    from kcontroller_chaos.catalogue import load_catalogue
-
     own = [Path(name) for name in args.also if name.endswith(SUFFIX)]
     for name, file in known_drills(load_catalogue(args.plugin or ()), own).items():
         print(f"{name}{f' (only with --also {name})' if file.drill.on_request else ''}")
@@ -111,9 +113,6 @@ def _list(args: argparse.Namespace) -> int:
 
 
 def _spec(args: argparse.Namespace) -> RunSpec:
-    from kcontroller_chaos.campaign.toml_format import document_lines
-    from kcontroller_chaos.search import RunSpec
-
     text = "\n".join(document_lines(_document(args))).lstrip() + "\n"
     return RunSpec(campaign=text, file=str(_folder(args) / _LABEL), out=args.out, plugins=tuple(args.plugin or ()))
 
@@ -124,8 +123,6 @@ def _folder(args: argparse.Namespace) -> Path:
 
 
 def _document(args: argparse.Namespace) -> dict[str, Any]:
-    from kcontroller_chaos.campaign.drill_tables import KAFKA_RELEASE
-
     if not (args.input or args.output):
         hint = "before the command, pass --input and --output, or for a producer only --output"
         raise UsageError("no topic is named", hint=hint)
@@ -200,8 +197,6 @@ def _given(keys: dict[str, Any]) -> dict[str, Any]:
 
 def _save(spec: RunSpec, file: Path) -> int:
     """The file is meant for a repository, so it names the variable that supplies each secret."""
-    from kcontroller_chaos.campaign.secret_entries import split_secrets
-
     if file.suffix != ".toml":
         raise UsageError("a campaign's name must end in .toml", where=str(file))
     text, secrets = split_secrets(spec.campaign)
@@ -218,10 +213,6 @@ def _save(spec: RunSpec, file: Path) -> int:
 
 
 def _run(spec: RunSpec, runs: Sequence[RunSpec], args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.drills.merging import Drills
-    from kcontroller_chaos.search import LocalExecutor
-    from pytest_kcontroller.cli.campaigns.drill_batch import DrillBatch, default_jobs
-
     batch = DrillBatch(
         runs,
         lambda _: LocalExecutor(min(len(runs), args.jobs or default_jobs())),

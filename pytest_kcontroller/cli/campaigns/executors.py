@@ -5,16 +5,16 @@ import importlib.util
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.errors import MissingExtraError, NotOnThisBackend, UsageError
 from pytest_kcontroller.runtime.garbage import long_lived
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.search import Executor
-    from pytest_kcontroller.cli.output.screen import Screen
+lazy from kcontroller_chaos.search import Executor, InProcessExecutor, LocalExecutor
+lazy from kcontroller_reports.spark.executor import SparkExecutor
+lazy from kcontroller_reports.spark.session import spark_session
+lazy from pytest_kcontroller.cli.campaigns.spreading import SpreadingExecutor
+lazy from pytest_kcontroller.cli.output.screen import Screen
 
 LOCAL = "local"
 SPARK = "spark"
@@ -74,9 +74,6 @@ def chosen(
     `max_runs` and `--max-seconds` leave work for them. With `in_process`, a single job needs no worker process.
     `pack` is that of `SparkExecutor`.
     """
-    from kcontroller_chaos.search import InProcessExecutor, LocalExecutor
-    from pytest_kcontroller.cli.campaigns.spreading import SpreadingExecutor
-
     if args.executor != SPARK:
         jobs = args.jobs or local_jobs
         with LocalExecutor(jobs or 1) as workers:
@@ -85,9 +82,6 @@ def chosen(
                 executor = SpreadingExecutor(executor, workers, max_runs or math.inf, args.max_seconds or math.inf)
             yield executor
         return
-    from kcontroller_reports.spark.executor import SparkExecutor
-    from kcontroller_reports.spark.session import spark_session
-
     with spark_session("kcontroller seeds", **arguments.spark_options(args), tell=screen.print) as spark:
         on_spark = SparkExecutor(spark, jobs=args.jobs, pack=pack)
         try:

@@ -1,12 +1,10 @@
 """The coverage of a hunt, as lines and for `--json`."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.cli.output.text import labelled
 from pytest_kcontroller.utils.wording import abridge
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.search.coverage import Coverage
+lazy from kcontroller_chaos.search.coverage import Coverage
 
 MAX_NAMES = 5
 """The most names of one list that are printed."""

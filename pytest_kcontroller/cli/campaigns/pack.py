@@ -10,6 +10,7 @@ from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.errors import ExitCode
 from pytest_kcontroller.utils.text import MAX_LENGTH, printable
 from pytest_kcontroller.utils.wording import pluralize
+lazy from kcontroller_reports.inputs.pack import pack
 
 HELP = "pack runs for an upload: one file for those that held, directories for the others"
 
@@ -38,8 +39,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _pack(args: argparse.Namespace, document: dict[str, Any]) -> int:
-    from kcontroller_reports.inputs.pack import pack
-
     result = pack(args.directories, args.out, keep_example=args.keep_example)
     summary = str(result.summary) if result.summary else None
     document.update(summary=summary, packed=result.packed, copied=result.copied, remarks=list(result.remarks))

@@ -1,21 +1,21 @@
 """Shows the fixed names of `builtin:plugins`, because a policy about other brokers or racks is not tried there."""
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.utils.best_effort import best_effort
 from pytest_kcontroller.utils.text import printable
 from pytest_kcontroller.utils.wording import abridge
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.search import RunSummary
+lazy from kcontroller_chaos.search import RunSummary
+lazy from pytest_kcontroller.plugin.options import split_choice
+lazy from pytest_kcontroller.testing.name_discovery import discover_names
+lazy from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
+lazy from pytest_kcontroller.testing.scenario_names import names_in
 
 
 @best_effort()
 def print_names_in_use(runs: Iterable[RunSummary]) -> None:
     """Prints nothing unless a plugin has options."""
-    from pytest_kcontroller.plugin.options import split_choice
-
     specs = [run.spec for run in runs if run.spec.file == "builtin:plugins"]
     if not specs:
         return
@@ -23,10 +23,6 @@ def print_names_in_use(runs: Iterable[RunSummary]) -> None:
     tables = [split_choice(choice)[1] for choice in choices]
     if not any(tables):
         return
-    from pytest_kcontroller.testing.name_discovery import discover_names
-    from pytest_kcontroller.testing.names import BROKERS, RACKS, TOPICS, Names
-    from pytest_kcontroller.testing.scenario_names import names_in
-
     variations = specs[0].load_campaign().variations
     used: dict[str, set[Any]] = {BROKERS: set(), RACKS: set(), TOPICS: set()}
     for spec in specs:

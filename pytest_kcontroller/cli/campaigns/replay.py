@@ -11,6 +11,11 @@ from pytest_kcontroller.cli import arguments, server_options
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.unused_plugins import note_unused_in_runs
 from pytest_kcontroller.errors import UsageError
+lazy from kcontroller_chaos.campaign.sequences import LazySequence
+lazy from kcontroller_chaos.history.rundir import probe_path
+lazy from kcontroller_chaos.search import RunSpec, StoredRun
+lazy from pytest_kcontroller.cli.campaigns.batch import Batch
+lazy from pytest_kcontroller.utils import paths
 
 HELP = "run the schedule of a stored run again, and compare the verdict"
 
@@ -44,12 +49,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.sequences import LazySequence
-    from kcontroller_chaos.history.rundir import probe_path
-    from kcontroller_chaos.search import RunSpec, StoredRun
-    from pytest_kcontroller.cli.campaigns.batch import Batch
-    from pytest_kcontroller.utils import paths
-
     arguments.check_minimums(args, times=1)
     arguments.check_seed(args.seed, "--seed")
     stored = None

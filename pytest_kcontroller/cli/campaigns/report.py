@@ -1,12 +1,13 @@
 """`kcontroller report DIR_OR_URL... -o OUT`: builds an HTML page, CI summaries and tables from many runs."""
 
+from __future__ import annotations
+
 import argparse
 import os
 import sys
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any, NamedTuple
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import run_documented
@@ -14,11 +15,30 @@ from pytest_kcontroller.cli.output.step_summary import append_failure, appending
 from pytest_kcontroller.errors import ExitCode, MissingExtraError, UsageError
 from pytest_kcontroller.runtime.garbage import rare_collections
 from pytest_kcontroller.utils.text import MAX_LENGTH, printable
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.comparison.result import Comparison
-    from kcontroller_reports.report import Report
-    from kcontroller_reports.spark.filesystem import Location
+lazy from kcontroller_chaos.comparison.result import Comparison
+lazy from kcontroller_reports.inputs.read import find_sources
+lazy from kcontroller_reports.inputs.scan import check_directories, preview
+lazy from kcontroller_reports.output.comparisons import comparisons_md
+lazy from kcontroller_reports.output.markdown import append_comparisons, append_summary
+lazy from kcontroller_reports.output.overview import overview_text
+lazy from kcontroller_reports.output.sections import check_plugins
+lazy from kcontroller_reports.output.shortfall_text import shortfall_line
+lazy from kcontroller_reports.report import (
+    JUNIT,
+    MARKDOWN,
+    PAGE,
+    SUMMARY,
+    TABLES,
+    Report,
+    check_output,
+    preload,
+    write_comparisons,
+    write_report,
+)
+lazy from kcontroller_reports.spark.cluster import check_executors
+lazy from kcontroller_reports.spark.filesystem import Location
+lazy from kcontroller_reports.spark.session import spark_session, submitted_session
+lazy from pytest_kcontroller.utils.file_kinds import STORE, is_empty_directory, wrong_kind
 
 HELP = "build a report from many runs: HTML, Markdown, JUnit, JSON, Parquet (uses Spark)"
 
@@ -26,8 +46,7 @@ PRINTED_REMARKS = 10
 """The `--json` document has the others."""
 
 
-@dataclass(frozen=True, slots=True)
-class _Request:
+class _Request(NamedTuple):
     inputs: Sequence[Location]
     out: Location
     store: Location | None
@@ -91,10 +110,6 @@ def _run(args: argparse.Namespace, submitted: bool) -> int:
 
 def _checked_request(args: argparse.Namespace, submitted: bool) -> _Request:
     """Checks all that needs no Spark: the options, local paths and plugins."""
-    from kcontroller_reports.inputs.scan import check_directories
-    from kcontroller_reports.report import check_output
-    from kcontroller_reports.spark.filesystem import Location
-
     if not args.store and args.all:
         raise UsageError("there is no store to report", where="--all", hint="add --store DIR_OR_URL")
     if not args.store and not args.directories:
@@ -109,15 +124,11 @@ def _checked_request(args: argparse.Namespace, submitted: bool) -> _Request:
     if out.local:
         check_output(out.local)
     if args.plugin:
-        from kcontroller_reports.output.sections import check_plugins  # slow: it imports matplotlib
-
         check_plugins(args.plugin)
     return _Request(inputs, out, store, args.all or not inputs, args.plugin, spark_options, submitted)
 
 
 def _check_store(store: Location, out: Location, *, must_exist: bool) -> None:
-    from pytest_kcontroller.utils.file_kinds import STORE, is_empty_directory, wrong_kind
-
     if f"{store.url}/".startswith(f"{out.url}/") or out.url.startswith(f"{store.url}/"):
         hint = "use separate directories for --store and -o"
         raise UsageError("the store and the report overlap", where=str(store), hint=hint)
@@ -134,12 +145,6 @@ def _check_store(store: Location, out: Location, *, must_exist: bool) -> None:
 
 def _build(request: _Request, document: dict[str, Any]) -> int:
     """Writes the report, and fills in the `--json` document as it goes."""
-    from kcontroller_reports.inputs.read import find_sources
-    from kcontroller_reports.inputs.scan import preview
-    from kcontroller_reports.report import check_output, preload, write_report
-    from kcontroller_reports.spark.cluster import check_executors
-    from kcontroller_reports.spark.session import spark_session, submitted_session
-
     _progress("looking for runs")
     paths = [at.local for at in request.inputs if at.local]
     if not request.everything and request.out.local and len(paths) == len(request.inputs):
@@ -173,8 +178,6 @@ def _build(request: _Request, document: dict[str, Any]) -> int:
 
 def _judge(report: Report) -> ExitCode:
     """Prints what makes the latest night incomplete. The step summary already has it."""
-    from kcontroller_reports.output.shortfall_text import shortfall_line
-
     for shortfall in report.shortfalls:
         print(printable(f"incomplete: {shortfall_line(shortfall)}", 10 * MAX_LENGTH), file=sys.stderr)
     return ExitCode.UNKNOWN if report.shortfalls else ExitCode.OK
@@ -183,10 +186,6 @@ def _judge(report: Report) -> ExitCode:
 def _report_without_runs(
     out: Location, remarks: Sequence[str], comparisons: Sequence[Comparison], document: dict[str, Any]
 ) -> int:
-    from kcontroller_reports.output.comparisons import comparisons_md
-    from kcontroller_reports.output.markdown import append_comparisons
-    from kcontroller_reports.report import MARKDOWN, PAGE, write_comparisons
-
     _warn(remarks, document)
     if not comparisons:
         problem = "there is nothing to report: no run directory (one with a run.json) was found"
@@ -212,11 +211,6 @@ def _append_to_step_summary(append: Callable[[Path], None]) -> None:
 
 
 def _print_overview(out: Location, report: Report, comparisons: Sequence[Comparison], document: dict[str, Any]) -> None:
-    from kcontroller_reports.output.comparisons import comparisons_md
-    from kcontroller_reports.output.markdown import append_summary
-    from kcontroller_reports.output.overview import overview_text
-    from kcontroller_reports.report import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES
-
     print(overview_text(report.overview))
     _append_to_step_summary(
         lambda file: append_summary(file, report.summary, report.overview, comparisons_md(comparisons), report.sections)

@@ -3,6 +3,7 @@
 import argparse
 
 from pytest_kcontroller.cli.catalogues import entries as listing
+lazy from pytest_kcontroller.plugin.manager import load_plugins
 
 HELP = "list the replica assignment strategies, with options and examples"
 
@@ -15,8 +16,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     entries = listing.plugin_entries(
         load_plugins(args.plugin).assignments, lambda _, choice: f"[cluster]\nassignment = {choice}\n"
     )

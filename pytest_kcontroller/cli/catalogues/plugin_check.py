@@ -4,7 +4,7 @@ import argparse
 from dataclasses import asdict, replace
 from functools import partial
 from itertools import cycle
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import print_note
@@ -12,14 +12,28 @@ from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model import lookalike_racks
 from pytest_kcontroller.utils.text import clean_pasted
-
-if TYPE_CHECKING:
-    from pytest_kcontroller.planner.live_brokers import LiveBrokers
-    from pytest_kcontroller.plugin.manager import Plugins
-    from pytest_kcontroller.testing.layout_series import ExistingCluster
-    from pytest_kcontroller.testing.names import Names
-    from pytest_kcontroller.testing.report import Report
-    from pytest_kcontroller.testing.rules import Violation
+lazy from kcontroller_chaos.evaluation.outcome import exit_code
+lazy from kcontroller_chaos.layouts.layout import read_layout
+lazy from pytest_kcontroller.cli.catalogues.plugin_verdict import PluginVerdict
+lazy from pytest_kcontroller.cli.catalogues.series_table import series_lines
+lazy from pytest_kcontroller.cli.placement.brokers import parse_brokers, parse_racks
+lazy from pytest_kcontroller.cli.placement.cluster_input import live_brokers
+lazy from pytest_kcontroller.planner.live_brokers import LiveBrokers
+lazy from pytest_kcontroller.plugin.manager import Plugins, load_plugins, wrong_kind_error
+lazy from pytest_kcontroller.runtime.garbage import long_lived
+lazy from pytest_kcontroller.runtime.own_rule import has_own_rule
+lazy from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
+lazy from pytest_kcontroller.testing.checking import check, check_with_series
+lazy from pytest_kcontroller.testing.layout_series import ExistingCluster
+lazy from pytest_kcontroller.testing.name_discovery import matching_topics
+lazy from pytest_kcontroller.testing.names import Names, Pool
+lazy from pytest_kcontroller.testing.recipe import Recipe
+lazy from pytest_kcontroller.testing.report import Report, Verdict
+lazy from pytest_kcontroller.testing.rules import Violation, checked_waivers
+lazy from pytest_kcontroller.testing.selector_rules import SelectorRules
+lazy from pytest_kcontroller.testing.strategy_rules import StrategyRules
+lazy from pytest_kcontroller.utils.suggestions import nearest
+lazy from pytest_kcontroller.utils.text import printable
 
 HELP = "check a leader selector or an assignment strategy against its contract, and in simulated scenarios"
 
@@ -92,17 +106,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     if args.scenarios and args.owns_process:
         _preload()
-    from pytest_kcontroller.plugin.manager import load_plugins
-    from pytest_kcontroller.runtime.own_rule import has_own_rule
-    from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
-    from pytest_kcontroller.testing.checking import check, check_with_series
-    from pytest_kcontroller.testing.name_discovery import matching_topics
-    from pytest_kcontroller.testing.recipe import Recipe
-    from pytest_kcontroller.testing.rules import checked_waivers
-    from pytest_kcontroller.testing.selector_rules import SelectorRules
-    from pytest_kcontroller.testing.strategy_rules import StrategyRules
-    from pytest_kcontroller.utils.text import printable
-
     _check_rack_mode(args.racks)
     plugins = load_plugins(args.plugin)
     choice = arguments.choice_with_options(args.name, args.option)
@@ -130,9 +133,6 @@ def run(args: argparse.Namespace) -> int:
         contract = partial(check_with_series, recipe, rules, limit_s, names, cluster)
     heading = {"name": args.name, "kind": kind}
     if args.scenarios:
-        from kcontroller_chaos.evaluation.outcome import exit_code
-        from pytest_kcontroller.cli.catalogues.plugin_verdict import PluginVerdict
-
         verdict = PluginVerdict.reach(args, plugins, choice, rules, contract, names)
         if args.json:
             print_json(heading | _document(verdict.report) | verdict.document())
@@ -149,8 +149,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _preload() -> None:
     """Imports what the scenarios need. Users' plugins load later, so that their files are still flushed at exit."""
-    from pytest_kcontroller.runtime.garbage import long_lived
-
     with long_lived():
         from pytest_kcontroller.cli.catalogues import plugin_verdict  # noqa: F401
 
@@ -168,12 +166,6 @@ def _split(texts: list[str]) -> list[str]:
 
 def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingCluster | None]:
     """Returns the user's names, and the cluster for a strategy's series. Reads each file once, as it can be a pipe."""
-    from kcontroller_chaos.layouts.layout import read_layout
-    from pytest_kcontroller.cli.placement.brokers import parse_racks
-    from pytest_kcontroller.cli.placement.cluster_input import live_brokers
-    from pytest_kcontroller.testing.layout_series import ExistingCluster
-    from pytest_kcontroller.testing.names import Names, Pool
-
     parsed = parse_racks(args.broker_racks, "--broker-racks")
     racks = parsed.by_broker
     names = _listed_names(args) + Names(racks=Pool.of(racks.values()))
@@ -192,9 +184,6 @@ def _read_cluster(args: argparse.Namespace, kind: str) -> tuple[Names, ExistingC
 
 
 def _listed_names(args: argparse.Namespace) -> Names:
-    from pytest_kcontroller.cli.placement.brokers import parse_brokers
-    from pytest_kcontroller.testing.names import Names
-
     ids: list[int | str] = []
     for text in _split(args.brokers):
         is_id = text.isdecimal() and len(text) < 20
@@ -220,9 +209,6 @@ def _layout_racks(names: Names, racks: dict[int, str], live: LiveBrokers) -> dic
 
 def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
     """Returns the kind of plugin that NAME refers to. Raises UsageError, also for an option of the other kind."""
-    from pytest_kcontroller.plugin.manager import wrong_kind_error
-    from pytest_kcontroller.utils.suggestions import nearest
-
     names = {_SELECTOR: plugins.selectors.names, _STRATEGY: plugins.assignments.names}
     names = {args.kind: names[args.kind]} if args.kind else names
     kinds = [kind for kind in names if args.name in names[kind]]
@@ -249,9 +235,6 @@ def _kind(args: argparse.Namespace, plugins: Plugins) -> str:
 
 
 def _lines(subject: str, report: Report) -> list[str]:
-    from pytest_kcontroller.cli.catalogues.series_table import series_lines
-    from pytest_kcontroller.testing.report import Verdict
-
     rules = report.rules.descriptions
     lines = [f"{subject}:", *(f"  {rule:<21}  {report.status(rule)}" for rule in rules), "", *report.name_lines()]
     broken = report.rules_with(Verdict.FAILED)
@@ -270,8 +253,6 @@ def _violation_document(violation: Violation) -> dict[str, str]:
 
 
 def _document(report: Report) -> dict[str, Any]:
-    from pytest_kcontroller.testing.report import Verdict
-
     rules = [
         {
             "name": rule,

@@ -5,16 +5,33 @@ import os
 import traceback
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import labelled
 from pytest_kcontroller.errors import ExitCode, UsageError
-
-if TYPE_CHECKING:
-    from pytest_kcontroller.hookspecs import LeaderSelector
-    from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+lazy from pytest_kcontroller.cli.catalogues.view_file import load_view, parse_view
+lazy from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
+lazy from pytest_kcontroller.hookspecs import LeaderSelector
+lazy from pytest_kcontroller.model.config_input import UNDECLARED, needs_config
+lazy from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+lazy from pytest_kcontroller.model.policies import SELECTOR_POLICIES, declared_waivers
+lazy from pytest_kcontroller.model.selection import (
+    LogEndsNeed,
+    check_reason,
+    declared_reasons,
+    defines_preferred_leader,
+    rejection_reason,
+)
+lazy from pytest_kcontroller.plugin.manager import load_plugins
+lazy from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
+lazy from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
+lazy from pytest_kcontroller.runtime.scale import scale_timeout
+lazy from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
+lazy from pytest_kcontroller.testing.selector_rules import evaluate_choice
+lazy from pytest_kcontroller.utils.suggestions import nearest
+lazy from pytest_kcontroller.utils.text import safe_repr
 
 HELP = "call a leader selector for one partition, without a cluster"
 
@@ -56,13 +73,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.cli.catalogues.view_file import load_view, parse_view
-    from pytest_kcontroller.model.config_input import UNDECLARED, needs_config
-    from pytest_kcontroller.model.election import ElectionReason
-    from pytest_kcontroller.model.selection import LogEndsNeed, check_reason
-    from pytest_kcontroller.plugin.manager import load_plugins
-    from pytest_kcontroller.utils.suggestions import nearest
-
     reasons = [reason.value for reason in ElectionReason]
     if args.reason not in reasons:
         raise UsageError(
@@ -106,11 +116,6 @@ def _broken_rules(
     selector: object, choice: object, view: PartitionView, reason: ElectionReason
 ) -> list[dict[str, Any]]:
     """Applies the rules of a run to a result that the controller accepts, unless the selector does not serve `reason`."""
-    from pytest_kcontroller.model.policies import SELECTOR_POLICIES, declared_waivers
-    from pytest_kcontroller.model.selection import declared_reasons, defines_preferred_leader
-    from pytest_kcontroller.runtime.own_rule import OWN_RULE, OwnRule, has_own_rule
-    from pytest_kcontroller.testing.selector_rules import evaluate_choice
-
     if reason not in (declared_reasons(selector) or (reason,)):
         return []
     problems = dict(evaluate_choice(choice, view, reason, defines_preferred=defines_preferred_leader(selector)))
@@ -126,13 +131,6 @@ def _call(
     selector: LeaderSelector, view: PartitionView, reason: ElectionReason, limit_s: float | None
 ) -> tuple[object, str | None, str]:
     """Calls the selector as the controller does. Returns its result, why it is rejected or None, and a traceback."""
-    from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
-    from pytest_kcontroller.model.selection import rejection_reason
-    from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
-    from pytest_kcontroller.runtime.scale import scale_timeout
-    from pytest_kcontroller.runtime.tracebacks import at_failed_line, format_traceback
-    from pytest_kcontroller.utils.text import safe_repr
-
     limit_s = scale_timeout(limit_s or LIMIT_S)
     try:
         choice = call_with_timeout(limit_s, lambda: IsolatedSelector(selector).select(view, reason))
@@ -152,8 +150,6 @@ def _call(
 
 def _result(choice: LeaderChoice | object | None) -> Any:
     """Returns the selector's result as JSON. A malformed result is shown as its repr."""
-    from pytest_kcontroller.model.election import LeaderChoice
-
     if not isinstance(choice, LeaderChoice) or not choice.names_brokers:
         return None if choice is None else repr(choice)
     recipients = None if choice.recipients is None else list(choice.recipients)

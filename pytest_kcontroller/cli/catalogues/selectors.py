@@ -5,6 +5,9 @@ from dataclasses import replace
 
 from pytest_kcontroller.cli.catalogues import entries as listing
 from pytest_kcontroller.cli.catalogues.entries import Entry
+lazy from pytest_kcontroller.model.election import ElectionReason
+lazy from pytest_kcontroller.model.selection import declared_reasons
+lazy from pytest_kcontroller.plugin.manager import load_plugins
 
 HELP = "list the leader selectors, with options and examples"
 
@@ -20,10 +23,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.model.election import ElectionReason
-    from pytest_kcontroller.model.selection import declared_reasons
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     selectors = load_plugins(args.plugin).selectors
     defaults = {reason.value.replace("_", "-"): reason.value for reason in ElectionReason}
     served = {name: [r.value for r in declared_reasons(selectors.get(name)) or ()] for name in selectors.names}

@@ -11,6 +11,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+lazy from docker.errors import APIError
+
 from pytest_kcontroller.cli.container.lifetime import python_container, run_attached, uploading
 from pytest_kcontroller.cli.container.requirements import name_in_index
 from pytest_kcontroller.cli.output.failures import print_note
@@ -30,8 +32,6 @@ PIP_SETTINGS = {
 
 def find_image(client: Any, name: str, option: str) -> str:
     """Returns the image's id. Raises EnvironmentFailure."""
-    from docker.errors import APIError
-
     try:
         return image_id(client, name)
     except APIError as error:

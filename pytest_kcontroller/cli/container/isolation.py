@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+lazy from docker.types import Mount
+
 from pytest_kcontroller.cli.container.entry import MOUNTED_SOCKET
 from pytest_kcontroller.cli.container.lifetime import GRACE_S, owner_labels, supervised, uninterrupted
 from pytest_kcontroller.cluster.hosts.local import SHARED_TEMP_VARIABLE
@@ -43,8 +45,6 @@ def unprivileged(root: Path) -> Iterator[Isolation]:
 @contextmanager
 def with_engine(client: Any) -> Iterator[Isolation]:
     """Mounts a volume at its own path on the engine's host, so that the backend's bind mounts below it resolve."""
-    from docker.types import Mount
-
     info = client.info()
     if ROOTLESS in (info.get("SecurityOptions") or ()):
         hint = "leave out --docker and use the process backend, or use an engine that runs as root"

@@ -8,6 +8,18 @@ from pathlib import Path
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import print_note
 from pytest_kcontroller.errors import UsageError
+lazy from kcontroller_chaos.runner.provenance import provenance_variables
+lazy from pytest_kcontroller.cli.container.bounds import check_own_bounds
+lazy from pytest_kcontroller.cli.container.entry import Setup
+lazy from pytest_kcontroller.cli.container.execution import run_command
+lazy from pytest_kcontroller.cli.container.image import find_image, with_layer
+lazy from pytest_kcontroller.cli.container.isolation import unprivileged, with_engine
+lazy from pytest_kcontroller.cli.container.plugins import plugin_distributions
+lazy from pytest_kcontroller.cli.container.project import Project
+lazy from pytest_kcontroller.cli.container.requirements import Package, listed_in, of_extras, of_package, unread_files
+lazy from pytest_kcontroller.cluster.hosts.docker.image import BASE
+lazy from pytest_kcontroller.infra.docker.containers import engine, engine_url
+lazy from pytest_kcontroller.infra.docker.diagnosis import engine_failure
 
 HELP = "run a command of your project in a Linux container, on any Docker engine"
 
@@ -46,18 +58,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.cli.container.bounds import check_own_bounds
-    from pytest_kcontroller.cli.container.entry import Setup
-    from pytest_kcontroller.cli.container.execution import run_command
-    from pytest_kcontroller.cli.container.image import find_image, with_layer
-    from pytest_kcontroller.cli.container.isolation import unprivileged, with_engine
-    from pytest_kcontroller.cli.container.plugins import plugin_distributions
-    from pytest_kcontroller.cli.container.project import Project
-    from pytest_kcontroller.cli.container.requirements import Package, listed_in, of_extras, of_package, unread_files
-    from pytest_kcontroller.cluster.hosts.docker.image import BASE
-    from pytest_kcontroller.infra.docker.containers import engine, engine_url
-    from pytest_kcontroller.infra.docker.diagnosis import engine_failure
-
     command = args.words[1:] if args.words[:1] == ["--"] else args.words
     if not command:
         raise UsageError("there is no command to run", hint="write it after --, as in `kcontroller runner -- pytest`")
@@ -100,8 +100,6 @@ def run(args: argparse.Namespace) -> int:
 
 def passed_variables(given: Sequence[str]) -> dict[str, str]:
     """Returns the caller's variables that the command gets, with those of `--env`. Raises UsageError."""
-    from kcontroller_chaos.runner.provenance import provenance_variables
-
     variables = {name: value for name, value in os.environ.items() if name.startswith(FORWARDED)}
     variables |= provenance_variables()
     for text in given:

@@ -3,15 +3,13 @@
 import argparse
 import os
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.utils.wording import pluralize
-
-if TYPE_CHECKING:
-    from pytest_kcontroller.cli.environment.leftovers import Found, Item
+lazy from pytest_kcontroller.cli.environment.leftovers import LOCATION_VARIABLES, Found, Item, survey
+lazy from pytest_kcontroller.infra.supervision.processes import SESSION
 
 HELP = "list and remove resources left by sessions that have exited"
 
@@ -30,9 +28,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.cli.environment.leftovers import LOCATION_VARIABLES, survey
-    from pytest_kcontroller.infra.supervision.processes import SESSION
-
     if args.session is not None and not SESSION.fullmatch(args.session):
         hint = "use an id that `kcontroller gc --dry-run` lists, such as 4711-123456"
         raise UsageError(f"{args.session!r} is not a session id", where="--session", hint=hint)

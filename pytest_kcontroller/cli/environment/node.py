@@ -9,11 +9,21 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+lazy import asyncio
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.failures import note_override
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils.text import clean_pasted, printable
+lazy from pytest_kcontroller.errors import EnvironmentFailure
+lazy from pytest_kcontroller.infra.supervision.directories import session_directory
+lazy from pytest_kcontroller.model.cluster import Address
+lazy from pytest_kcontroller.node.process import run_node
+lazy from pytest_kcontroller.node.properties import read_properties
+lazy from pytest_kcontroller.node.settings import NodeSettings
+lazy from pytest_kcontroller.plugin.manager import load_plugins
+lazy from pytest_kcontroller.runtime.ports import Stream
+lazy from pytest_kcontroller.runtime.real import SocketTransport
 
 HELP = "run one node in the foreground"
 
@@ -68,8 +78,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from pytest_kcontroller.node.settings import NodeSettings
-
     base = _from_options(args) if args.properties is None else _from_properties(args)
     values = _settings(args.settings, [field.name for field in dataclasses.fields(NodeSettings)])
     if isinstance(rack := values.get("rack"), str):
@@ -85,9 +93,6 @@ def run(args: argparse.Namespace) -> int:
         choices["selectors"] = _override_selectors(settings.selectors, choices["selectors"], args.plugin)
     settings = replace(settings, **choices)
     arguments.note_unused_choices(args.plugin, settings.selectors, settings.assignment)
-    from pytest_kcontroller.infra.supervision.directories import session_directory
-    from pytest_kcontroller.node.process import run_node  # imports kazoo and the codec
-
     if args.properties is None:
         _check_can_listen(settings.listen)
     if args.directory is not None or "directory" in values:
@@ -101,8 +106,6 @@ def run(args: argparse.Namespace) -> int:
 
 def _override_selectors(base: Mapping[str, Any], flags: Mapping[str, Any], modules: list[str]) -> dict[str, Any]:
     """Applies `--selector` to the selectors of `--set`, with a note for each one that it replaces."""
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     plugins = load_plugins(modules)
     for key, choice in {**flags, **plugins.expand_selectors(flags)}.items():
         if base.get(key, choice) != choice:
@@ -134,8 +137,6 @@ def _connect_string(values: list[str]) -> str:
 
 
 def _from_properties(args: argparse.Namespace) -> dict[str, Any]:
-    from pytest_kcontroller.node.properties import read_properties
-
     given = {"--id": args.node_id, "--zookeeper": args.zookeeper, "--host": args.host, "--port": args.port}
     for option, value in given.items():
         if value is not None:
@@ -148,13 +149,6 @@ def _from_properties(args: argparse.Namespace) -> dict[str, Any]:
 
 def _check_can_listen(listen: str) -> None:
     """Raises if the address is unusable. The node itself would only notice after connecting to ZooKeeper."""
-    import asyncio
-
-    from pytest_kcontroller.errors import EnvironmentFailure
-    from pytest_kcontroller.model.cluster import Address
-    from pytest_kcontroller.runtime.ports import Stream
-    from pytest_kcontroller.runtime.real import SocketTransport
-
     address = Address.parse(listen)
 
     async def serve(stream: Stream) -> None:

@@ -10,12 +10,45 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+lazy import resource
 
 from pytest_kcontroller import shell
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
 from pytest_kcontroller.runtime.platforms import MACOS, WINDOWS, raise_macos_descriptor_limit, usable_cpus
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall
 from pytest_kcontroller.utils.wording import inflect
+lazy from kcontroller_chaos.backends import kafka
+lazy from kcontroller_chaos.backends.run import Run, perform
+lazy from kcontroller_chaos.search.signals import run_interruptibly
+lazy from pytest_kcontroller.cli.environment.leftovers import survey
+lazy from pytest_kcontroller.cluster.base import ClusterSettings
+lazy from pytest_kcontroller.cluster.hosts.local import short_temp_dir
+lazy from pytest_kcontroller.cluster.support import is_kraft
+lazy from pytest_kcontroller.infra.docker.containers import engine, engine_url
+lazy from pytest_kcontroller.infra.docker.diagnosis import WITHOUT_CONTAINERS, engine_limits
+lazy from pytest_kcontroller.infra.docker.locality import require_local_engine
+lazy from pytest_kcontroller.infra.jvm.fetchers import find_fetcher
+lazy from pytest_kcontroller.infra.jvm.java import (
+    SPARK_JAVA,
+    ZOOKEEPER_HOME,
+    check_zookeeper_version,
+    find_java,
+    java_source,
+    java_version,
+    zookeeper_classpath,
+    zookeeper_download,
+    zookeeper_version,
+)
+lazy from pytest_kcontroller.infra.jvm.mirror import Mirror
+lazy from pytest_kcontroller.infra.kafka import JARS_VARIABLE
+lazy from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths
+lazy from pytest_kcontroller.infra.kafka.smoke_test import try_release
+lazy from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
+lazy from pytest_kcontroller.infra.proxy.server import missing_packages, version_of
+lazy from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE, configured_server
+lazy from pytest_kcontroller.infra.supervision.directories import session_directory, temporary_name
+lazy from pytest_kcontroller.infra.timing import VARIABLE, scaled
+lazy from pytest_kcontroller.plugin.manager import load_plugins
 
 # The statuses of a probe.
 OK = "ok"
@@ -69,21 +102,11 @@ def _python(name: str) -> Finding:
 
 
 def _java(name: str) -> Finding:
-    from pytest_kcontroller.infra.jvm.java import find_java, java_source, java_version
-
     java = find_java()
     return Finding(name, OK, f"{java_version()} at {java} ({java_source(java)})")
 
 
 def _zookeeper(name: str) -> Finding:
-    from pytest_kcontroller.infra.jvm.java import (
-        ZOOKEEPER_HOME,
-        check_zookeeper_version,
-        zookeeper_classpath,
-        zookeeper_download,
-        zookeeper_version,
-    )
-
     home = os.environ.get(ZOOKEEPER_HOME)
     classpath = zookeeper_classpath()
     folder = Path(classpath.partition(":")[0]).parent
@@ -101,9 +124,6 @@ def _zookeeper(name: str) -> Finding:
 
 def _proxies(name: str) -> Finding:
     """Checks the toxiproxy server that the links between nodes pass through."""
-    from pytest_kcontroller.infra.proxy.server import missing_packages, version_of
-    from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE, configured_server
-
     try:
         choice = configured_server()
     except UsageError as error:
@@ -125,8 +145,6 @@ def _proxies(name: str) -> Finding:
 
 
 def _external_server(name: str, url: str) -> Finding:
-    from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-
     client = ToxiproxyClient(url)
     try:
         version = client.call("GET", "/version")["version"]
@@ -139,9 +157,6 @@ def _external_server(name: str, url: str) -> Finding:
 
 
 def _docker_engine(name: str) -> Finding:
-    from pytest_kcontroller.infra.docker.containers import engine, engine_url
-    from pytest_kcontroller.infra.docker.diagnosis import WITHOUT_CONTAINERS, engine_limits
-
     if importlib.util.find_spec("docker") is None:
         return Finding(name, MISSING, "not checked: the docker client is missing")
     with engine() as client:
@@ -158,7 +173,6 @@ def _local_engine(name: str) -> Finding:
         return Finding(name, MISSING, "needs Linux")
     if _safely((name, _docker_engine)).status == MISSING:
         return Finding(name, MISSING, "not checked: the docker client or engine is missing")
-    from pytest_kcontroller.infra.docker.locality import require_local_engine
 
     require_local_engine()
     return Finding(name, OK, "the engine runs its containers on this machine")
@@ -166,11 +180,6 @@ def _local_engine(name: str) -> Finding:
 
 def _kafka(name: str) -> Finding:
     """Reports the installed Kafka releases, and what can download others."""
-    from pytest_kcontroller.infra.jvm.fetchers import find_fetcher
-    from pytest_kcontroller.infra.jvm.mirror import Mirror
-    from pytest_kcontroller.infra.kafka import JARS_VARIABLE
-    from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths
-
     paths = KafkaJarPaths.of()
     installed = ", ".join(paths.installed())
     if paths.jars is not None:
@@ -189,10 +198,6 @@ def _kafka(name: str) -> Finding:
 
 
 def _kafka_release(name: str, release: str) -> Finding:
-    from kcontroller_chaos.search.signals import run_interruptibly
-    from pytest_kcontroller.cluster.support import is_kraft
-    from pytest_kcontroller.infra.kafka.smoke_test import try_release
-
     if is_kraft(release):
         seconds = run_interruptibly(_try_kraft(release))
         return Finding(name, OK, f"a controller and a broker started after {seconds:.1f} s, including any download")
@@ -202,11 +207,6 @@ def _kafka_release(name: str, release: str) -> Finding:
 
 async def _try_kraft(release: str) -> float:
     """Returns how many seconds a cluster of one broker takes to start."""
-    from kcontroller_chaos.backends import kafka
-    from kcontroller_chaos.backends.run import Run, perform
-    from pytest_kcontroller.cluster.base import ClusterSettings
-    from pytest_kcontroller.infra.supervision.directories import session_directory
-
     started_us = []
 
     async def note_start(run: Run) -> None:
@@ -224,8 +224,6 @@ async def _try_kraft(release: str) -> float:
 
 def _spark(name: str) -> Finding:
     """Checks Spark, which can need a different Java version than ZooKeeper."""
-    from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java, java_version
-
     found = _package(name, module="pyspark", distribution="pyspark", extra="reports")
     if found.status != OK:
         return found
@@ -256,7 +254,6 @@ def _loopback(name: str) -> Finding:
 def _descriptors(name: str) -> Finding:
     if sys.platform == "win32":
         return Finding(name, MISSING, "needs Linux")
-    import resource
 
     raise_macos_descriptor_limit()  # as a cluster does
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -270,9 +267,6 @@ def _temporary(name: str) -> Finding:
     """Checks that a directory, a file and a Unix socket can be created, as a node does."""
     if sys.platform == "win32":
         return Finding(name, MISSING, "needs Linux")
-    from pytest_kcontroller.cluster.hosts.local import short_temp_dir
-    from pytest_kcontroller.infra.supervision.directories import temporary_name
-
     parent = short_temp_dir()
     try:
         directory = parent / temporary_name()
@@ -294,8 +288,6 @@ def _temporary(name: str) -> Finding:
 
 
 def _plugins(name: str) -> Finding:
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     try:
         plugins = load_plugins()
     except UsageError as error:
@@ -306,8 +298,6 @@ def _plugins(name: str) -> Finding:
 
 
 def _settings(name: str) -> Finding:
-    from pytest_kcontroller.infra.timing import VARIABLE, scaled
-
     try:
         return Finding(name, OK, f"real-time limits are multiplied by {scaled(1):g} (${VARIABLE})")
     except UsageError as error:
@@ -317,8 +307,6 @@ def _settings(name: str) -> Finding:
 
 
 def _processors(name: str) -> Finding:
-    from pytest_kcontroller.infra.timing import VARIABLE
-
     count = usable_cpus()
     if count < 2 and not os.environ.get(VARIABLE):
         return Finding(name, NOTE, f"{count}: clusters will start slowly", shell.export(VARIABLE, "3"))
@@ -326,8 +314,6 @@ def _processors(name: str) -> Finding:
 
 
 def _leftovers(name: str) -> Finding:
-    from pytest_kcontroller.cli.environment.leftovers import survey
-
     dead = [item for found in survey() for item in found.items if not item.kept]
     if dead:
         return Finding(name, NOTE, f"{len(dead)} from sessions that have exited", "kcontroller gc")

@@ -6,7 +6,6 @@ import re
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments, server_options
@@ -15,9 +14,18 @@ from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, MIN_S
 from pytest_kcontroller.model.security import PLAINTEXT, PROTOCOLS
 from pytest_kcontroller.model.topology import MAX_NODES, Topology, TopologyError, topology_of
 from pytest_kcontroller.utils.text import clean_pasted
-
-if TYPE_CHECKING:
-    from pytest_kcontroller.cli.environment.live_cluster import Topic
+lazy from kcontroller_chaos.search.signals import run_interruptibly
+lazy from pytest_kcontroller.cli.environment.live_cluster import Topic, event_printer, run_cluster
+lazy from pytest_kcontroller.cli.output.json_output import stdout
+lazy from pytest_kcontroller.cli.output.streams import discard_output
+lazy from pytest_kcontroller.cluster.admin.topics import MAX_PARTITIONS
+lazy from pytest_kcontroller.cluster.base import ClusterSettings
+lazy from pytest_kcontroller.cluster.capabilities import SECURITY
+lazy from pytest_kcontroller.cluster.controllers import check_controllers
+lazy from pytest_kcontroller.cluster.kraft_settings import check_kraft_settings
+lazy from pytest_kcontroller.cluster.security import check_security, check_security_config
+lazy from pytest_kcontroller.infra.supervision.directories import session_directory
+lazy from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 
 HELP = "start a local cluster; Ctrl-C stops it"
 
@@ -87,16 +95,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.search.signals import run_interruptibly
-    from pytest_kcontroller.cli.environment.live_cluster import event_printer, run_cluster
-    from pytest_kcontroller.cli.output.json_output import stdout
-    from pytest_kcontroller.cli.output.streams import discard_output
-    from pytest_kcontroller.cluster.base import ClusterSettings
-    from pytest_kcontroller.cluster.capabilities import SECURITY
-    from pytest_kcontroller.cluster.controllers import check_controllers
-    from pytest_kcontroller.cluster.kraft_settings import check_kraft_settings
-    from pytest_kcontroller.cluster.security import check_security, check_security_config
-
     topology = _topology(args.nodes, args.racks)
     limits = {"log_dirs": (1, MAX_LOG_DIRS), "session_timeout_ms": (MIN_SESSION_MS, MAX_SESSION_MS)}
     for name, (minimum, maximum) in limits.items():
@@ -199,10 +197,6 @@ def _racks(texts: Sequence[str]) -> dict[str, str]:
 
 
 def _topics(texts: Sequence[str], nodes: int) -> list[Topic]:
-    from pytest_kcontroller.cli.environment.live_cluster import Topic
-    from pytest_kcontroller.cluster.admin.topics import MAX_PARTITIONS
-    from pytest_kcontroller.model.topic_names import RULE, topic_name_error
-
     topics: list[Topic] = []
     for text in texts:
         if (match := _TOPIC.fullmatch(text)) is None:
@@ -226,8 +220,6 @@ def _topics(texts: Sequence[str], nodes: int) -> list[Topic]:
 
 @contextlib.contextmanager
 def _directory(keep: Path | None) -> Iterator[Path]:
-    from pytest_kcontroller.infra.supervision.directories import session_directory
-
     if keep is None:
         with session_directory() as directory:
             yield directory

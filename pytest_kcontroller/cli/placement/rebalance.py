@@ -7,22 +7,30 @@ import traceback
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
 from dataclasses import asdict
-from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json, tolerant_stdout
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.utils.text import printable
-
-if TYPE_CHECKING:
-    from pytest_kcontroller.cli.placement.cluster_input import ClusterInput
-    from pytest_kcontroller.planner.layout_elections import SelectorFailedError
-    from pytest_kcontroller.planner.own_rule import PlanVerdict
-    from pytest_kcontroller.planner.progress import Progress
-    from pytest_kcontroller.planner.proposal import Proposal
-    from pytest_kcontroller.plugin.manager import Choice
-    from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
+lazy from pytest_kcontroller.cli.output.screen import Screen, duration
+lazy from pytest_kcontroller.cli.placement.cluster_input import ClusterInput, read_cluster
+lazy from pytest_kcontroller.cli.placement.next_commands import DEFAULT_PLAN, check_no_log, next_commands
+lazy from pytest_kcontroller.cli.placement.summary import plan_text, proposal_lines, summary_lines
+lazy from pytest_kcontroller.model.election import ElectionReason
+lazy from pytest_kcontroller.model.selection import ALL_REASONS
+lazy from pytest_kcontroller.planner import selector_plan, strategy_plan
+lazy from pytest_kcontroller.planner.execution import Execution
+lazy from pytest_kcontroller.planner.figures import figures_of, plan_of
+lazy from pytest_kcontroller.planner.layout_elections import SelectorFailedError
+lazy from pytest_kcontroller.planner.own_rule import PlanVerdict
+lazy from pytest_kcontroller.planner.progress import Progress
+lazy from pytest_kcontroller.planner.proposal import PlanInput, Proposal
+lazy from pytest_kcontroller.plugin.manager import Choice, load_plugins
+lazy from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
+lazy from pytest_kcontroller.runtime.garbage import long_lived
+lazy from pytest_kcontroller.runtime.scale import scale_timeout
+lazy from pytest_kcontroller.runtime.system_clock import monotonic_ns
 
 HELP = "write a reassignment plan from a strategy or a selector, without a cluster"
 LIMIT_S = 10.0
@@ -73,11 +81,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     if args.owns_process:
         _preload()
-    from pytest_kcontroller.cli.placement.cluster_input import read_cluster
-    from pytest_kcontroller.cli.placement.summary import proposal_lines
-    from pytest_kcontroller.planner.layout_elections import SelectorFailedError
-    from pytest_kcontroller.plugin.rebalancing import StrategyFailedError
-
     _check_options(args)
     cluster = read_cluster(args)
     try:
@@ -101,16 +104,12 @@ def run(args: argparse.Namespace) -> int:
 
 def _preload() -> None:
     """Imports what a plan needs. Users' plugins load later, so that their files are still flushed at exit."""
-    from pytest_kcontroller.runtime.garbage import long_lived
-
     with long_lived():
         from pytest_kcontroller.cli.placement import cluster_input, summary  # noqa: F401
         from pytest_kcontroller.planner import selector_plan, strategy_plan  # noqa: F401
 
 
 def _check_options(args: argparse.Namespace) -> None:
-    from pytest_kcontroller.cli.placement.next_commands import check_no_log
-
     if args.strict:
         hint = "remove it; if the rule asks for the best choice at the time, pass --no-strict-layout"
         raise UsageError("the plugin's own rule is always checked", where="--strict", hint=hint)
@@ -133,12 +132,6 @@ def _check_options(args: argparse.Namespace) -> None:
 
 def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
     """Returns the chosen plugin's proposal. Raises UsageError, StrategyFailedError or SelectorFailedError."""
-    from pytest_kcontroller.planner import selector_plan, strategy_plan
-    from pytest_kcontroller.planner.progress import Progress
-    from pytest_kcontroller.planner.proposal import PlanInput
-    from pytest_kcontroller.plugin.manager import load_plugins
-    from pytest_kcontroller.runtime.scale import scale_timeout
-
     given = PlanInput(
         layout=cluster.layout,
         racks={broker: cluster.racks.get(broker) for broker in cluster.brokers},
@@ -161,9 +154,6 @@ def _propose(args: argparse.Namespace, cluster: ClusterInput) -> Proposal:
 
 def _showing(progress: Progress) -> AbstractContextManager[None]:
     """Returns a block during which a terminal shows the progress."""
-    from pytest_kcontroller.cli.output.screen import Screen, duration
-    from pytest_kcontroller.runtime.system_clock import monotonic_ns
-
     started_ns = monotonic_ns()
 
     def describe() -> str:
@@ -175,9 +165,6 @@ def _showing(progress: Progress) -> AbstractContextManager[None]:
 
 def _choice(args: argparse.Namespace) -> Choice:
     """Returns the name and the options of the chosen plugin. Raises UsageError."""
-    from pytest_kcontroller.model.election import ElectionReason
-    from pytest_kcontroller.model.selection import ALL_REASONS
-
     if args.selector is None:
         return arguments.plugin_choice(args.assignment, "--assignment")
     reason, equals, name = args.selector.partition("=")
@@ -189,11 +176,6 @@ def _choice(args: argparse.Namespace) -> Choice:
 
 def _write_plan(args: argparse.Namespace, cluster: ClusterInput, proposal: Proposal) -> None:
     """Writes the plan, and prints its summary. Raises UsageError if it is not safe to execute."""
-    from pytest_kcontroller.cli.placement.next_commands import DEFAULT_PLAN, check_no_log, next_commands
-    from pytest_kcontroller.cli.placement.summary import plan_text, proposal_lines, summary_lines
-    from pytest_kcontroller.planner.execution import Execution
-    from pytest_kcontroller.planner.figures import figures_of, plan_of
-
     topics = cluster.layout.topics
     plan = plan_of(topics, proposal.placed)
     figures = figures_of(topics, proposal.placed, proposal.brokers, cluster.racks, cluster.sizes, cluster.fixed_bytes)

@@ -1,5 +1,7 @@
 """`kcontroller campaign new FILE`: writes a commented campaign to edit."""
 
+from __future__ import annotations
+
 import argparse
 import re
 
@@ -9,6 +11,7 @@ from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.new_files import write_new
 from pytest_kcontroller.cli.scaffold.rendering import render
 from pytest_kcontroller.errors import ExitCode, UsageError
+lazy from kcontroller_chaos.campaign.builtin import PREFIX
 
 HELP = "write a commented campaign file to edit"
 MAX_NAME = 40
@@ -52,8 +55,6 @@ def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.builtin import PREFIX
-
     file = str(args.file)
     hint = "choose another file name"
     if file.startswith(PREFIX):

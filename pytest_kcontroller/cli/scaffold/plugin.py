@@ -13,6 +13,7 @@ from pytest_kcontroller.cli.scaffold.campaign import FOR_ELECTIONS, FOR_PLACEMEN
 from pytest_kcontroller.cli.scaffold.rendering import render
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.runtime.platforms import file_name
+lazy from pytest_kcontroller.plugin.manager import load_plugins
 
 HELP = "write a new plugin with an entry point, a contract test, a campaign and a CI file"
 
@@ -76,8 +77,6 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _check_name(name: str, kind: str) -> None:
-    from pytest_kcontroller.plugin.manager import load_plugins
-
     if len(name) > MAX_NAME or not re.fullmatch(r"[a-z][a-z0-9]*(-[a-z0-9]+)*", name):
         hint = f"join lowercase words with single hyphens, as in rack-sticky2; use at most {MAX_NAME} characters"
         raise UsageError(f"{name!r} is not a valid plugin name", hint=hint)

@@ -1,5 +1,7 @@
 """The harness's admin session. It bypasses all links, and is renewed if it expires."""
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure

@@ -1,5 +1,7 @@
 """ControllerChange: /controller was created or changed."""
 
+from __future__ import annotations
+
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

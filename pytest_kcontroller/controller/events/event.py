@@ -4,6 +4,8 @@ The controller handles events from one queue, one at a time. A watch only signal
 znode again. Most events affect only the active controller.
 """
 
+from __future__ import annotations
+
 import asyncio
 from abc import ABC, abstractmethod
 from dataclasses import dataclass

@@ -3,6 +3,8 @@
 In older Kafka, SessionExpirationListener does the work of this event and of RegisterBrokerAndReelect.
 """
 
+from __future__ import annotations
+
 import asyncio
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

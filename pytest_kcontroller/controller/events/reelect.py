@@ -3,6 +3,8 @@
 Kafka's watch is ControllerChangeHandler, formerly LeaderChangeListener. Its other event is ControllerChange.
 """
 
+from __future__ import annotations
+
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -1,5 +1,7 @@
 """RegisterBrokerAndReelect: the node has a new ZooKeeper session."""
 
+from __future__ import annotations
+
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

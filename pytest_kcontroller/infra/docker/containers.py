@@ -6,13 +6,13 @@ import contextlib
 import json
 import os
 import shlex
-import signal
 import socket
 import sys
 import zlib
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from signal import Signals
 from typing import Any, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
@@ -303,7 +303,7 @@ class Container:
             return None
         return state_of(self.pid) if self.pid_is_local else _state_in_engine(self.name, self.pid)
 
-    async def signal(self, number: signal.Signals) -> None:
+    async def signal(self, number: Signals) -> None:
         """Sends a signal to the container, unless it has exited. Raises EnvironmentFailure if the engine rejects it."""
         await asyncio.get_running_loop().run_in_executor(None, _signal, self.name, number)
 
@@ -346,7 +346,7 @@ def _state_inside(container: Any) -> str | None:
     return PAUSED if stat.rpartition(b") ")[2].startswith(b"T") else RUNNING
 
 
-def _signal(name: str, number: signal.Signals) -> None:
+def _signal(name: str, number: Signals) -> None:
     from docker.errors import APIError
 
     try:

@@ -1,5 +1,7 @@
 """The one user of a cluster with `security`: its password, and the authority that issues the certificates."""
 
+from __future__ import annotations
+
 import base64
 import hashlib
 import hmac

@@ -20,6 +20,8 @@ PR_SET_PDEATHSIG kills the child if the supervisor is killed (the signal is tied
 has only one).
 """
 
+from __future__ import annotations
+
 import ctypes
 import os
 import select

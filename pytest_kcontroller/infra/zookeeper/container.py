@@ -6,6 +6,7 @@ import signal
 import stat
 from dataclasses import dataclass, replace
 from pathlib import Path
+from signal import Signals
 from typing import Self
 
 from kazoo.security import make_digest_acl_credential
@@ -155,7 +156,7 @@ class ContainerZooKeeper(ZooKeeper):
             return ""
         return self._container.error[1]
 
-    async def signal(self, number: signal.Signals) -> None:
+    async def signal(self, number: Signals) -> None:
         if self._container is not None:
             await self._container.signal(number)
 

@@ -4,6 +4,7 @@ import shlex
 import signal
 from collections.abc import Sequence
 from pathlib import Path
+from signal import Signals
 from typing import Self
 
 from pytest_kcontroller.infra.jvm.class_data import ClassData
@@ -147,7 +148,7 @@ class EmbeddedZooKeeper(ZooKeeper):
     def _pid(self) -> int | None:
         return None if self._process is None else self._process.pid
 
-    async def signal(self, number: signal.Signals) -> None:
+    async def signal(self, number: Signals) -> None:
         if self._process is not None:
             self._process.signal(number)
 

@@ -3,12 +3,12 @@
 import asyncio
 import re
 import shutil
-import signal
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from signal import Signals
 from typing import Any
 
 from pytest_kcontroller.errors import StartError
@@ -91,7 +91,7 @@ class ZooKeeper(ABC):
         wipe_files(self._snapshots, self.txn_log_directory, number=number, time_ms=time_ms)
 
     @abstractmethod
-    async def signal(self, number: signal.Signals) -> None:
+    async def signal(self, number: Signals) -> None:
         """Sends a signal, such as SIGSTOP or SIGCONT, to the server's process."""
 
     @abstractmethod

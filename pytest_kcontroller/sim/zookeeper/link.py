@@ -5,6 +5,8 @@ Each direction of a connection is a Pipe. It delivers in order, one item per ite
 requests are applied but not answered; surviving replies and events are delivered.
 """
 
+from __future__ import annotations
+
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -1,5 +1,7 @@
 """One simulated server's copy of the data (tree, watches, reads), and a follower that lags behind the leader."""
 
+from __future__ import annotations
+
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

@@ -18,6 +18,8 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.selection import ALL_REASONS
 from pytest_kcontroller.plugin.default_strategy import DEFAULT_WITH_RACKS
+lazy from kcontroller_chaos.search.describe import run_command
+lazy from kcontroller_chaos.search.spec import RunSpec
 
 _BETWEEN_SELECTORS = re.compile(f", (?=(?:{'|'.join(ElectionReason)})=)")  # an option can contain a comma too
 _DIGEST = re.compile(r" \(sha256:[0-9a-f]+\)$")
@@ -122,9 +124,6 @@ def _from_seed(
     """Without the job's `flags`, the command repeats every recorded choice. `seeds` and `files` replace the run's own."""
     if run.seed is None or not run.campaign_file:
         return None
-    from kcontroller_chaos.search.describe import run_command  # slow, and a passing report seldom needs it
-    from kcontroller_chaos.search.spec import RunSpec
-
     kafka = _KAFKA.fullmatch(run.kafka_release or "")
     assert kafka is not None
     # The default with racks differs from the chosen strategy of its name. A run does not show if it chose `striped`.

@@ -12,6 +12,7 @@ from typing import Any
 
 import pluggy
 from pyspark.sql import DataFrame, Row
+lazy from matplotlib.figure import Figure
 
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output.table import Table, text_table
@@ -158,8 +159,6 @@ def _cell(value: object) -> str:
 
 def _png(figure: object) -> str:
     """Returns the figure as a base64 PNG. Unlike SVG, that format cannot hold scripts or links."""
-    from matplotlib.figure import Figure  # slow, and most reports have no section
-
     if not isinstance(figure, Figure):
         raise TypeError(f"`figure` must be a matplotlib Figure, not {_kind(figure)}")
     file = io.BytesIO()

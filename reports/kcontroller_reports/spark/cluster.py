@@ -8,15 +8,14 @@ import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pyspark.sql import SparkSession
 
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller import __version__
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.timing import scaled
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 EXECUTOR_TIMEOUT = "spark.kcontroller.executorTimeoutSeconds"
 """The setting for how long to wait for the first executor."""

@@ -11,7 +11,9 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from pyspark.sql import SparkSession
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.search import RunSpec, RunSummary
@@ -24,9 +26,6 @@ from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotO
 from pytest_kcontroller.infra import timing
 from pytest_kcontroller.plugin.versions import versions
 from pytest_kcontroller.utils.text import safe_repr
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 TASK_S = 2.0
 """The intended duration of a task: long enough to hide Spark's overhead, short enough to stop a hunt promptly."""

@@ -15,6 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+lazy from pyspark import SparkContext
+
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.utils import paths
 
@@ -255,8 +257,6 @@ def _array_of(element_class: Any, array: Any) -> Any:
 
 
 def _context() -> Any:
-    from pyspark import SparkContext
-
     if SparkContext._active_spark_context is None:
         raise RuntimeError("an operation on a URL needs a Spark session")
     return SparkContext._active_spark_context

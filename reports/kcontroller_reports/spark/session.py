@@ -9,7 +9,10 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy import pyspark
+lazy from pyspark import SparkConf, SparkContext
+lazy from pyspark.sql import SparkSession
 
 from kcontroller_reports.spark import cluster, jvm, tuning
 from kcontroller_reports.spark.start_errors import excerpt, log_text, start_timeout_s, starting
@@ -19,9 +22,6 @@ from pytest_kcontroller.infra.jvm.environment import without_conflicts
 from pytest_kcontroller.infra.jvm.java import SPARK_JAVA, find_java
 from pytest_kcontroller.infra.supervision.directories import session_directory
 from pytest_kcontroller.utils.text import safe_repr
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 ARCHIVE_TIMEOUT_S = 180.0
 """How long the JVM may take to write its class archive: usually seconds, but over a minute on a busy machine."""
@@ -106,9 +106,6 @@ def submitted_session(
     tell: Callable[[str], None] = lambda _: None,
 ) -> Iterator[SparkSession]:
     """Like `spark_session`, but uses the JVM, settings and log of the `spark-submit` that started this process."""
-    from pyspark import SparkConf, SparkContext
-    from pyspark.sql import SparkSession
-
     with _quiet_py4j(), _translate_spark_errors(None):
         SparkContext._ensure_initialized()
         settings = SparkConf().setAppName(name)
@@ -223,6 +220,4 @@ def _preserve_sigint_handler() -> Iterator[None]:
 
 
 def spark_jars() -> str:
-    import pyspark
-
     return f"{Path(pyspark.__file__).parent}/jars/*"

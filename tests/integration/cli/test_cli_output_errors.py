@@ -10,6 +10,7 @@ import pytest
 from kcontroller_chaos.conformance import checking
 from kcontroller_chaos.history.rundir import RunDirectory
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.campaigns import conform as conform_command
 from tests.tools.tiers import exhaustive
 
 FULL = Path("/dev/full")
@@ -98,7 +99,7 @@ def test_unfinished_conform_keeps_only_a_difference(options, status, monkeypatch
     def check_in_next_directory(recording, controller, _):
         return check(recording, controller, next(directories))
 
-    monkeypatch.setattr(checking, "check_recording", check_in_next_directory)
+    monkeypatch.setattr(conform_command, "check_recording", check_in_next_directory)
     assert kcontroller(f"conform 1003 1009 {options}") == status
     assert "cannot be written" in capsys.readouterr().err
 

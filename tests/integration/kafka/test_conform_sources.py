@@ -7,6 +7,7 @@ import pytest
 
 from kcontroller_chaos.conformance import checking
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.campaigns import conform as conform_command
 from tests.tools.kafka_sources import BUILTIN_COMMAND
 from tests.tools.programs import run_kcontroller
 
@@ -74,6 +75,6 @@ def test_an_equal_generated_scenario_is_saved_only_with_keep_all(tmp_path, monke
         (found,) = json.loads(capsys.readouterr().out)["scenarios"]
         return found
 
-    monkeypatch.setattr(checking, "check_against", against_itself)  # in simulation, which is much faster
+    monkeypatch.setattr(conform_command, "check_against", against_itself)  # in simulation, which is much faster
     assert conform()["outcome"] == "equal" and list(tmp_path.iterdir()) == []
     assert main(["conform", "--scenarios", conform("--keep-all")["saved"], "--out", str(tmp_path)]) == 0

@@ -18,8 +18,8 @@ from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
-from kcontroller_reports.spark import session
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.campaigns import report
 from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.utils.text import printable
 from tests.tools.tiers import exhaustive
@@ -110,7 +110,7 @@ def report_dir(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) ->
     summary = root / "step-summary.md"
     summary.write_text("output of another step\n")
     with pytest.MonkeyPatch.context() as patch, (root / "output.json").open("w") as output, redirect_stdout(output):
-        patch.setattr(session, "spark_session", lambda **_: nullcontext(spark))
+        patch.setattr(report, "spark_session", lambda **_: nullcontext(spark))
         patch.setenv("GITHUB_STEP_SUMMARY", str(summary))
         patch.syspath_prepend(root)
         patch.chdir(root)

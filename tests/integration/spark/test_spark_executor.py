@@ -25,6 +25,7 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary
 from kcontroller_reports import SparkExecutor
 from kcontroller_reports.spark import executor, session, task_plugins
 from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.campaigns import executors, report
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.plugin.versions import _versions
@@ -97,7 +98,8 @@ def rows(out: str = "runs") -> list[PackedRun]:
 @pytest.fixture
 def command(spark: SparkSession, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Any:
     """Runs a command with the shared session, and returns its status and its JSON document."""
-    monkeypatch.setattr(session, "spark_session", lambda *_, **__: nullcontext(spark))
+    for module in (executors, report):
+        monkeypatch.setattr(module, "spark_session", lambda *_, **__: nullcontext(spark))
 
     def run(line: str) -> tuple[int, dict[str, Any]]:
         status = main([*line.split(), "--json"])

@@ -1,5 +1,7 @@
 """The placeholders of a command, and their values in a running cluster."""
 
+from __future__ import annotations
+
 import sys
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
