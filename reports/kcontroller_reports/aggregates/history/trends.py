@@ -111,15 +111,17 @@ def trend_rows(facts: DataFrame) -> DataFrame:
     quartiles = ", ".join(
         f"count({name}) AS {name}_n, percentile({name}, array(.25, .5, .75)) AS {name}_q" for name in FIGURES
     )
-    points = seeds.groupBy(*series, "revision").agg(
+    totals = seeds.groupBy(*series, "revision").agg(
         F.expr(
-            f"""struct(revision, sum(of.runs) AS runs, sum(of.violated) AS violated, sum(of.not_ended) AS not_ended,
-            sort_array(array_distinct(flatten(collect_list(of.files)))) AS files, {quartiles}, {sample}.seed AS seeds,
-            {", ".join(f"{sample}.{name} AS {name}" for name in FIGURES)}) AS point"""
+            f"""struct(sum(of.runs) AS runs, sum(of.violated) AS violated, sum(of.not_ended) AS not_ended,
+            sort_array(array_distinct(flatten(collect_list(of.files)))) AS files, {quartiles}) AS of"""
         ),
+        F.expr(f"{sample} AS sample"),
         F.expr("sum(of.given) AS given"),
         F.expr("max(of.altered) AS altered"),
     )
+    values = ", ".join(f"sample.{name} AS {name}" for name in FIGURES)
+    points = totals.selectExpr("*", f"struct(revision, of.*, sample.seed AS seeds, {values}) AS point")
     return (
         points.selectExpr("*", f"row_number() OVER (PARTITION BY {', '.join(series)} ORDER BY revision DESC) AS age")
         .groupBy(*series)
