@@ -1,6 +1,7 @@
-"""Decompresses the records of a batch. gzip is built in; snappy, lz4 and zstd need cramjam (the extra `compression`)."""
+"""Decompresses the records of a batch. Snappy and lz4 need cramjam (the extra `compression`)."""
 
 import importlib
+import io
 import mmap
 import zlib
 from functools import cache
@@ -33,7 +34,9 @@ def decompress(codec: str, data: bytes) -> bytes:
         return data
     if codec == "gzip":
         return _gunzip(data)
-    if codec not in ("snappy", "lz4", "zstd"):
+    if codec == "zstd":
+        return _unzstd(data)
+    if codec not in ("snappy", "lz4"):
         raise CorruptDataError("unknown compression type")
     if (cramjam := _load_cramjam()) is None:
         raise CannotDecompressError(f"{codec} needs the extra [compression]: {install_hint('compression')}")
@@ -41,7 +44,7 @@ def decompress(codec: str, data: bytes) -> bytes:
         if codec == "snappy":
             return _unsnappy(cramjam.snappy, data)
         with mmap.mmap(-1, MAX_BYTES, access=mmap.ACCESS_COPY) as buffer:  # only the written pages take memory
-            return buffer[: getattr(cramjam, codec).decompress_into(data, buffer)]
+            return buffer[: cramjam.lz4.decompress_into(data, buffer)]
     except cramjam.DecompressionError as error:
         raise (_too_large() if _BUFFER_FULL in str(error) else CorruptDataError(str(error))) from None
 
@@ -74,6 +77,18 @@ def _gunzip(data: bytes) -> bytes:
             raise CorruptDataError("the gzip stream is incomplete")
         data = member.unused_data if member.unused_data.startswith(b"\x1f\x8b") else b""
     return b"".join(parts)
+
+
+def _unzstd(data: bytes) -> bytes:
+    from compression import zstd  # Python can be built without it
+
+    try:
+        result = zstd.ZstdFile(io.BytesIO(data)).read(MAX_BYTES + 1)
+    except (zstd.ZstdError, EOFError) as error:
+        raise CorruptDataError(str(error)) from None
+    if len(result) > MAX_BYTES:
+        raise _too_large()
+    return result
 
 
 def _unsnappy(snappy: Any, data: bytes) -> bytes:
