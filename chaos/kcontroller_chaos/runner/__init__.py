@@ -33,10 +33,5 @@ Client workloads:
     workload_faults    killing, stopping and pausing the copies of a `command` workload
     application_faults unusual input, evicting consumers, and starting a further copy
 
-A user's Kafka applications:
-    applications       their crashes, and the order of the waits for them
-    watch              following their topics, sinks and requests
-    consumers          waiting for their progress
-    producers          waiting for their acknowledgements
-    restarts           when a fault may restart one
+The package `applications` waits for a user's Kafka applications.
 """

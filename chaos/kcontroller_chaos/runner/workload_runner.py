@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
-from kcontroller_chaos.runner.applications import Applications
+from kcontroller_chaos.runner.applications.waits import Applications
 from kcontroller_chaos.runner.fault_runner import describe_exception
 from kcontroller_chaos.runner.order import POLL_US
 from kcontroller_chaos.workloads.command.client import ClientExitError

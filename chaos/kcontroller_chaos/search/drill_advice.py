@@ -3,7 +3,7 @@
 from kcontroller_chaos.analysis.clients.applications.tracked import IN_ORDER, NO_DUPLICATES
 from kcontroller_chaos.campaign.drill_tables import AFTER_CRASH, ALLOWED, BASELINE, NEVER, Drill
 from kcontroller_chaos.checking import Outcome
-from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
+from kcontroller_chaos.invariants.applications.applications_stay_up import ApplicationsStayUp
 from kcontroller_chaos.search.spec import RunSummary
 
 _LAXER = {NEVER: AFTER_CRASH, AFTER_CRASH: ALLOWED}

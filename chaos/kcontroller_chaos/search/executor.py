@@ -20,7 +20,7 @@ import psutil
 from kcontroller_chaos.campaign.builtin import builtin_campaigns
 from kcontroller_chaos.campaign.drill_tables import BASELINE, SEPARATOR
 from kcontroller_chaos.history.rundir import utc_timestamp
-from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
+from kcontroller_chaos.invariants.applications.applications_stay_up import ApplicationsStayUp
 from kcontroller_chaos.search.describe import run_command
 from kcontroller_chaos.search.memory import MemoryBudget
 from kcontroller_chaos.search.spec import RunSpec, RunSummary

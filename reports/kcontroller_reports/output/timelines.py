@@ -14,7 +14,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
-from kcontroller_chaos.invariants.expected_messages_arrive import ExpectedMessagesArrive
+from kcontroller_chaos.invariants.applications.expected_messages_arrive import ExpectedMessagesArrive
 from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
 

@@ -15,7 +15,7 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.search.describe import _outage_items
 from kcontroller_reports.aggregates.outages import FaultOutage, OutageCoverage, Outages
 from kcontroller_reports.aggregates.summary import FaultKind
-from kcontroller_reports.output.application_names import short_name, with_names
+from kcontroller_reports.output.applications.names import short_name, with_names
 from kcontroller_reports.output.impact import outage_length
 from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html

@@ -10,7 +10,7 @@ from kcontroller_chaos.analysis.clients.applications.recovery import Recovery
 from kcontroller_chaos.analysis.clients.records.relayed_acks import topics_of
 from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US, IN_FLIGHT_US
 from kcontroller_chaos.feed import Feed
-from kcontroller_chaos.invariants.producers_recover import ProducersRecover
+from kcontroller_chaos.invariants.applications.producers_recover import ProducersRecover
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.expect import output_topics
 from kcontroller_chaos.workloads.command.workload import Command

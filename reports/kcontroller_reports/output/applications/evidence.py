@@ -6,7 +6,7 @@ from pathlib import PurePosixPath
 
 from kcontroller_reports.aggregates.grouping import grouped
 from kcontroller_reports.formatting import run_time
-from kcontroller_reports.output.application_names import with_named_faults, with_names
+from kcontroller_reports.output.applications.names import with_named_faults, with_names
 from kcontroller_reports.output.failure_fields import Field
 from kcontroller_reports.output.gantt import fault_label
 from kcontroller_reports.output.table import Column, Table, shown

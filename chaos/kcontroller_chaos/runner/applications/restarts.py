@@ -9,7 +9,7 @@ from kcontroller_chaos.analysis.clients.applications.consumers import RESTARTS
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.faults.input import Input
-from kcontroller_chaos.runner.applications import Applications
+from kcontroller_chaos.runner.applications.waits import Applications
 from kcontroller_chaos.runner.lateness import LATE_US
 from kcontroller_chaos.runner.order import Order
 from pytest_kcontroller.errors import EnvironmentFailure

@@ -12,7 +12,7 @@ from kcontroller_chaos.analysis.tolerances import AFTER_HEALING_US
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.operations import CATCH_UP
-from kcontroller_chaos.runner.watch import POLL_US, Watch
+from kcontroller_chaos.runner.applications.watch import POLL_US, Watch
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
 from kcontroller_chaos.workloads.produce import Produce

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import pairwise
 
 from kcontroller_reports.aggregates.grouping import grouped
-from kcontroller_reports.output.application_names import short_name
+from kcontroller_reports.output.applications.names import short_name
 from kcontroller_reports.output.drawing import APPLICATION, LINE, SOFT, TEXT
 from kcontroller_reports.output.gantt import LETTER, Gantt, Lane, Layout
 from kcontroller_reports.output.timelines import Application, Assignment, Cause, Span

@@ -9,8 +9,8 @@ from kcontroller_chaos.analysis.clients.records.commands import missing_feature
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import build_history
-from kcontroller_chaos.invariants.applications_stay_up import ApplicationsStayUp
-from kcontroller_chaos.runner.producers import Producers
+from kcontroller_chaos.invariants.applications.applications_stay_up import ApplicationsStayUp
+from kcontroller_chaos.runner.applications.producers import Producers
 from kcontroller_chaos.workloads.command.client import ClientExitError
 from kcontroller_chaos.workloads.command.copies import Copy
 from kcontroller_chaos.workloads.command.placeholders import named_ports
@@ -36,8 +36,8 @@ from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.utils.wording import abridge
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.runner.consumers import ConsumerWaits
-    from kcontroller_chaos.runner.watch import Watch
+    from kcontroller_chaos.runner.applications.consumers import ConsumerWaits
+    from kcontroller_chaos.runner.applications.watch import Watch
 
 EXIT_S = 60.0
 """How long after a fatal error a program may exit, before KC_TIMEOUT_SCALE. Frameworks take half of it to shut down."""
@@ -83,8 +83,8 @@ class Applications:
         if not any(command.consumes or command.expect for command, _ in self._applications.values()):
             return
         # Most campaigns do not need the checkers that these import.
-        from kcontroller_chaos.runner.consumers import ConsumerWaits
-        from kcontroller_chaos.runner.watch import Watch
+        from kcontroller_chaos.runner.applications.consumers import ConsumerWaits
+        from kcontroller_chaos.runner.applications.watch import Watch
 
         self._watch = Watch(self._cluster, self._feed, self._clock, recorder, specs)
         self._watch.start(tasks)
