@@ -8,7 +8,7 @@ from kcontroller_chaos.faults.hold_request import HoldRequest
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.znode_invariants.health_check import health_checks_in
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.security import own_tls_setting
+from pytest_kcontroller.cluster.nodes.kafka.security import own_tls_setting
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.request_faults import CLIENT_REQUESTS
 from pytest_kcontroller.plugin.precedence import is_builtin

@@ -22,8 +22,8 @@ lazy from pytest_kcontroller.cluster.admin.topics import MAX_PARTITIONS
 lazy from pytest_kcontroller.cluster.base import ClusterSettings
 lazy from pytest_kcontroller.cluster.capabilities import SECURITY
 lazy from pytest_kcontroller.cluster.controllers import check_controllers
-lazy from pytest_kcontroller.cluster.kraft_settings import check_kraft_settings
-lazy from pytest_kcontroller.cluster.security import check_security, check_security_config
+lazy from pytest_kcontroller.cluster.kraft.settings import check_kraft_settings
+lazy from pytest_kcontroller.cluster.nodes.kafka.security import check_security, check_security_config
 lazy from pytest_kcontroller.infra.supervision.directories import session_directory
 lazy from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 

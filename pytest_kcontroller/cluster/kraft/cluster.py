@@ -6,9 +6,9 @@ from typing import Any
 
 from pytest_kcontroller.cluster.admin import requests
 from pytest_kcontroller.cluster.contract import DATA_PLANE, REQUEST_S, ZOOKEEPER, NodeSession
-from pytest_kcontroller.cluster.hosts.kraft import KraftHost
+from pytest_kcontroller.cluster.kraft.host import KraftHost
+from pytest_kcontroller.cluster.kraft.nodes import KraftNodes
 from pytest_kcontroller.cluster.nodes.kafka.controlled import metadata_json
-from pytest_kcontroller.cluster.nodes.kafka.kraft import KraftNodes
 from pytest_kcontroller.cluster.nodes.kafka.nodes import PROBE_S
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.cluster.support import not_on_kraft

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.contract import DATA_PLANE
 from pytest_kcontroller.cluster.hosts.base import Machine
-from pytest_kcontroller.cluster.hosts.kraft import KraftHost
-from pytest_kcontroller.cluster.kraft_settings import check_kraft_settings
+from pytest_kcontroller.cluster.kraft.host import KraftHost
+from pytest_kcontroller.cluster.kraft.settings import check_kraft_settings
 from pytest_kcontroller.cluster.network.child import describe_exit
 from pytest_kcontroller.cluster.nodes.base import NodeContext
 from pytest_kcontroller.cluster.nodes.kafka.nodes import INTER_BROKER, KafkaNodes
