@@ -11,7 +11,7 @@ from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import CLIENT, CLIENT_PLANE
 from pytest_kcontroller.cluster.nodes.kafka import nodes as kafka
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import Address
@@ -33,12 +33,12 @@ LISTENERS = (kafka.INTER_BROKER, kafka.CONTROL, kafka.CLIENT)
 
 
 class RealTestbed(Testbed):
-    def __init__(self, cluster: RealCluster) -> None:
+    def __init__(self, cluster: ZooKeeperCluster) -> None:
         self._cluster = cluster
         self._clock = RealClock(RunStart.now())
 
     @property
-    def cluster(self) -> RealCluster:
+    def cluster(self) -> ZooKeeperCluster:
         return self._cluster
 
     def stub(self, number: int, rack: str | None) -> StubBroker:
@@ -117,7 +117,7 @@ class RealTestbed(Testbed):
 async def run_real[T](action: Callable[[Testbed], Awaitable[T]], directory: Path, settings: ClusterSettings) -> T:
     """Starts a cluster and returns the result of `action`. Its nodes are built-in unless `settings` has a release."""
     kind: Any = None if settings.kafka_release is None else kafka.KafkaNodes
-    cluster = await RealCluster.start(settings, directory, kind=kind)
+    cluster = await ZooKeeperCluster.start(settings, directory, kind=kind)
 
     async def act() -> T:
         return await action(RealTestbed(cluster))

@@ -112,7 +112,7 @@ async def run_cluster(
 
 
 async def _serve(cluster: RealCluster, watcher: Watcher, topics: list[Topic], emit: Emit) -> None:
-    servers = cluster.zookeeper.connect_string
+    servers = cluster.host.zookeeper.connect_string
     connector = KazooConnector(servers, timeout_ms=SESSION_MS)
     async with Nursery() as tasks:
         tasks.start(_check_zookeeper(cluster, watcher), name="guard")
@@ -147,7 +147,7 @@ async def _check_zookeeper(cluster: RealCluster, watcher: Watcher) -> None:
     """Raises EnvironmentFailure if the connection is lost and ZooKeeper is running but unresponsive."""
     while True:
         state = await watcher.states.get()
-        if state == SessionState.SUSPENDED and not await any_responds(cluster.zookeeper.addresses):
+        if state == SessionState.SUSPENDED and not await any_responds(cluster.host.zookeeper.addresses):
             log = cluster.directory / "logs" / "zookeeper.log"
             raise EnvironmentFailure("ZooKeeper is not responding; was its process suspended?", where=str(log))
 
@@ -169,7 +169,7 @@ async def _emit_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> Non
         "\n".join(_overview(cluster, tree, topics)),
         "up",
         bootstrap_servers=_bootstrap_servers(cluster, tree),
-        **({"zookeeper": cluster.zookeeper.connect_string} if cluster.has(ZNODES) else {}),
+        **({"zookeeper": cluster.host.zookeeper.connect_string} if cluster.has(ZNODES) else {}),
         **_security_fields(cluster, tree),
         session_timeout_ms=_negotiated_timeout_ms(cluster),
         logs=str(cluster.directory / "logs"),
@@ -208,7 +208,7 @@ def _bootstrap_servers(cluster: RealCluster, tree: Tree) -> list[str]:
 def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str]:
     fields = [
         ("bootstrap servers", ",".join(_bootstrap_servers(cluster, tree))),
-        *([("ZooKeeper", cluster.zookeeper.connect_string)] if cluster.has(ZNODES) else []),
+        *([("ZooKeeper", cluster.host.zookeeper.connect_string)] if cluster.has(ZNODES) else []),
         ("session timeout", f"{_negotiated_timeout_ms(cluster)} ms"),
         ("logs", str(cluster.directory / "logs")),
     ]

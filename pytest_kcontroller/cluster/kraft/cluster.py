@@ -18,7 +18,6 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka.metadata_image import TOPIC_RESOURCE, MetadataImage
 from pytest_kcontroller.infra.kafka.metadata_log import CONTROLLER_ID
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.model.cluster import NO_LEADER, Address, TopicPartition, TopicState
 from pytest_kcontroller.model.config_input import Config, config_input
 from pytest_kcontroller.model.kafka_config import InvalidSetting
@@ -38,20 +37,7 @@ class KraftCluster(RealCluster):
     host: KraftHost
     _kind: KraftNodes
 
-    # --- what needs ZooKeeper
-
-    def _watch_zookeeper(self) -> None:
-        pass
-
-    async def _open_admin(self) -> None:
-        pass
-
-    def fail_on_external_pause(self) -> None:
-        pass
-
-    @property
-    def zookeeper(self) -> Ensemble:
-        raise not_on_kraft("a client of ZooKeeper")
+    # --- the parts of the contract that need ZooKeeper
 
     @property
     def admin(self) -> ZkSession:

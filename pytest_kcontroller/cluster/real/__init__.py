@@ -1,1 +1,1 @@
-"""Clusters that use a real ZooKeeper, real processes and real sockets."""
+"""Clusters of real processes and real sockets. `cluster` has what they share, and `zookeeper_cluster` adds ZooKeeper."""

@@ -1,16 +1,16 @@
 """`RealCluster` combines a host, which decides where nodes run, with a node kind, which decides what they are."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
-from functools import cached_property, partial
+from collections.abc import Callable, Coroutine, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
-from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings, gather_all
+from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, SIZED_DISKS, Clients, ZooKeeperBytes
-from pytest_kcontroller.cluster.contract import CLIENT, CONTROL_PLANE, LinkState, NodeSession
+from pytest_kcontroller.cluster.contract import CLIENT, CONTROL_PLANE, LinkState
 from pytest_kcontroller.cluster.controllers import check_controllers
-from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, started
+from pytest_kcontroller.cluster.hosts.base import Host, HostConfig
 from pytest_kcontroller.cluster.hosts.local import LocalHost
 from pytest_kcontroller.cluster.monitor import FailureMonitor
 from pytest_kcontroller.cluster.network.links import Links
@@ -20,28 +20,20 @@ from pytest_kcontroller.cluster.nodes.disks import NodeDisks
 from pytest_kcontroller.cluster.nodes.program.kind import ProgramNodes
 from pytest_kcontroller.cluster.nodes.supervised import KILL_S, SupervisedNode
 from pytest_kcontroller.cluster.real.client_ports import ClientPorts
-from pytest_kcontroller.cluster.real.zookeeper_links import EnsembleLinks
-from pytest_kcontroller.cluster.real.zookeepers import ZooKeeperServers
-from pytest_kcontroller.cluster.tree import Tree
-from pytest_kcontroller.cluster.usage_errors import session_to_close
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import stop_all
-from pytest_kcontroller.infra.kafka.security import AUTHORIZER, Security
+from pytest_kcontroller.infra.kafka.security import Security
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.end_session import close_session
-from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
-from pytest_kcontroller.infra.zookeeper.server import find_serving, four_letter_word
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.kafka_config import InvalidSetting
 from pytest_kcontroller.model.toxics import Toxic, cut_toxics, slow_toxics
 from pytest_kcontroller.runtime.platforms import raise_macos_descriptor_limit, require_linux
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RunStart, SocketTransport
-from pytest_kcontroller.zookeeper.session import Exists, ZkSession
 
 
 class RealCluster(BaseCluster):
-    """Implements `contract.Cluster` with real processes. Create one with `start`, and release it with `stop`."""
+    """The processes and links of a cluster. A subclass adds ZooKeeper or KRaft. Call `start` on that, and later `stop`."""
 
     def __init__(
         self,
@@ -55,8 +47,7 @@ class RealCluster(BaseCluster):
     ) -> None:
         super().__init__(settings, directory.resolve())  # nodes have their own working directories
         self.host = host
-        self._servers = ZooKeeperServers(host)
-        self.monitor = FailureMonitor(self.directory / "logs", host.export_logs, self._servers.close_admin)
+        self.monitor = FailureMonitor(self.directory / "logs", host.export_logs, self._disconnect)
         self._client_ports = ClientPorts(host, lambda node: self.has(BROKERS) and self._is_down(node))
 
         def exited(node: int, status: int) -> None:
@@ -129,30 +120,23 @@ class RealCluster(BaseCluster):
                 data_links=self.has(DATA_LINKS),
             )
         )
-        self._watch_zookeeper()
         self.monitor.watch("the proxy server has exited", "toxiproxy.log", host.links.wait_ended())
         await kind.start_helpers()
-        self._providers = (
-            self._servers,
-            EnsembleLinks(host, self._servers),
-            NodeDisks(kind.nodes),
-            Endpoints(host),
-            *kind.providers(),
-            *host.providers(),
-        )
-        await self.unless_failed(self._open_admin())
+        self._providers = (NodeDisks(kind.nodes), Endpoints(host), *kind.providers(), *host.providers())
+        await self._connect()
         for node in self.settings.all_ids:
             kind.nodes[node] = kind.create(node)
         await self.unless_failed(kind.start_all())
         self.capabilities = kind.capabilities  # running nodes may show that they lack one
 
-    def _watch_zookeeper(self) -> None:
-        for server in self.zookeeper.servers.values():
-            self.monitor.watch("ZooKeeper has exited", server.log.name, server.wait_ended())
-        self.monitor.watch("the session relays have exited", "session-relay.log", self.host.relays.wait_ended())
+    async def _connect(self) -> None:
+        """Opens the cluster's own connections, before the nodes start."""
 
-    async def _open_admin(self) -> None:
-        await self._servers.open_admin()
+    async def _disconnect(self) -> None:
+        """Closes them after a failure, so that nothing waits for a response."""
+
+    async def _release(self) -> None:
+        """Frees them when the cluster stops."""
 
     async def stop(self, *, keep_log_in: Path | None = None) -> None:
         """Stops the nodes, then the infrastructure. `keep_log_in` receives ZooKeeper's transaction log.
@@ -166,8 +150,8 @@ class RealCluster(BaseCluster):
             stop_all(
                 [self._kind.stop_nodes],
                 [self.monitor.cancel_watches, self._client_ports.stop],
-                [self._servers.close_admin],
-                [self._servers.stop_relays, self._kind.stop_helpers],
+                [self._disconnect],
+                [self._release, self._kind.stop_helpers],
                 [partial(self.host.stop, keep_log_in)],
             )
         )
@@ -180,36 +164,12 @@ class RealCluster(BaseCluster):
     # --- infrastructure
 
     @property
-    def zookeeper(self) -> Ensemble:
-        return self.host.zookeeper
-
-    @property
     def links(self) -> Links:
         return self.host.links
-
-    @property
-    def admin(self) -> ZkSession:
-        admin = started(self._servers.admin, "ZooKeeper session")
-        self.monitor.check()
-        return admin.session
-
-    async def renew_admin(self) -> None:
-        self.monitor.check()
-        await started(self._servers.admin, "ZooKeeper session").renew()
-
-    async def write[T](self, what: str, work: Callable[[ZkSession], Awaitable[T]]) -> T:
-        if self.settings.peer_proxies:  # the session may be moving to another server, and only reads are retried
-            await self.read(lambda session: session.submit(Exists("/")))
-        return await super().write(what, work)
 
     async def unless_failed[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Runs `work`. If the infrastructure fails, cancels it and raises EnvironmentFailure."""
         return await self.monitor.guard(work)
-
-    def fail_on_external_pause(self) -> None:
-        """From now on, treats a ZooKeeper that stays paused from outside as a fatal failure."""
-        log_name = self.zookeeper.servers[1].log.name
-        self.monitor.watch("ZooKeeper was paused from outside", log_name, self._servers.wait_paused_externally())
 
     @property
     def fatal_failure(self) -> EnvironmentFailure | None:
@@ -342,52 +302,6 @@ class RealCluster(BaseCluster):
     @property
     def security(self) -> Security:
         return self._kind.security
-
-    @cached_property
-    def _registrants(self) -> set[int]:
-        """The sessions that have registered a broker. An authorizer has another one on the same link."""
-        return set()
-
-    async def broker_owner(self, node: int) -> int:
-        owner = await super().broker_owner(node)
-        if AUTHORIZER in self.settings.config:
-            self._registrants.add(owner)
-        return owner
-
-    async def tree(self) -> Tree:
-        tree = await super().tree()
-        if AUTHORIZER in self.settings.config:
-            for node in tree.brokers:
-                await self.broker_owner(node)
-        return tree
-
-    def session(self, node: int) -> NodeSession | None:
-        if not self.process(node).alive:
-            return None
-        link = self.host.relays.link(node)
-        return next((session for session in link.open if session.session_id in self._registrants), link.current)
-
-    def sessions(self, node: int) -> tuple[NodeSession, ...]:
-        return self.host.relays.link(self.process(node).node).all
-
-    async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
-        session = session_to_close(node, self.session(node), self.sessions(node), session_id)
-        server = await find_serving(self.zookeeper.up_to_date)
-        peers = self.zookeeper.addresses
-        timeout_s = scaled(10)  # the close may span an election
-        await close_session(server, session.session_id, session.password, timeout_s=timeout_s, peers=peers)
-        return session.session_id
-
-    async def zookeeper_round_trip_us(self, node: int, *, limit_s: float) -> int | None:
-        loop = asyncio.get_running_loop()
-
-        async def measure(proxy: Address) -> int | None:
-            start_s = loop.time()
-            response = await four_letter_word(proxy, "srvr", limit_s)
-            return round((loop.time() - start_s) * 1e6) if response else None
-
-        trips = await gather_all([measure(proxy) for proxy in self.links.to_zookeeper(node)])
-        return min((trip for trip in trips if trip is not None), default=None)
 
 
 class Endpoints(Clients, ZooKeeperBytes):

@@ -7,7 +7,7 @@ import pytest
 from kcontroller_chaos.history.committed import reader_of
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPER_LINKS, ZOOKEEPERS
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.zookeeper.session import Create, Exists
 
 
@@ -39,7 +39,7 @@ async def check_faults(cluster):
 def test_admin_session_and_session_expiry_use_a_current_server(tmp_path):
     async def run():
         settings = ClusterSettings(nodes=1, zookeeper=3, peer_proxies=True, session_timeout_ms=20_000)
-        cluster = await RealCluster.start(settings, tmp_path)
+        cluster = await ZooKeeperCluster.start(settings, tmp_path)
         try:
             await check_faults(cluster)
         finally:

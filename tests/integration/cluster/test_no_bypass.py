@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.connections import established
 
@@ -14,7 +14,7 @@ from tests.tools.connections import established
 @pytest.mark.slow
 def test_every_connection_of_every_node_ends_at_a_proxy(tmp_path: Path) -> None:
     async def run() -> None:
-        cluster = await RealCluster.start(ClusterSettings(nodes=3), tmp_path)
+        cluster = await ZooKeeperCluster.start(ClusterSettings(nodes=3), tmp_path)
         try:
             await cluster.create_topic("orders", partitions=6, replication_factor=3)
             await cluster.wait_until_converged(timeout_s=scaled(10))

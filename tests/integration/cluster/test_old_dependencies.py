@@ -6,7 +6,7 @@ import os
 import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
@@ -20,7 +20,7 @@ def test_a_cluster_rejects_zookeeper_3_5_before_any_node_starts(tmp_path, monkey
 
     monkeypatch.setattr(ZooKeeper, "version", version)
     with pytest.raises(EnvironmentFailure, match=r"ZooKeeper 3\.5\.10 is too old: a cluster needs 3\.6 or newer"):
-        asyncio.run(RealCluster.start(ClusterSettings(nodes=1), tmp_path))
+        asyncio.run(ZooKeeperCluster.start(ClusterSettings(nodes=1), tmp_path))
     assert not list(tmp_path.rglob("node-*"))
 
 

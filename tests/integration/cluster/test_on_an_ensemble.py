@@ -3,14 +3,14 @@
 import pytest
 
 from pytest_kcontroller import Chaos, KCluster
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])]
 
 
-def process_cluster(kcluster: KCluster) -> RealCluster:
+def process_cluster(kcluster: KCluster) -> ZooKeeperCluster:
     cluster = kcluster._cluster
-    assert isinstance(cluster, RealCluster)
+    assert isinstance(cluster, ZooKeeperCluster)
     return cluster
 
 

@@ -13,7 +13,7 @@ from kcontroller_chaos.search import RunSpec, run
 from pytest_kcontroller import KCluster, KController
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka.inspection import check_available
 from pytest_kcontroller.infra.kafka.sources import parse_source
@@ -103,7 +103,7 @@ def test_a_campaign_stops_before_its_faults_if_the_nodes_have_no_data_links(tmp_
 
 async def start(command: str, directory: Path) -> None:
     settings = ClusterSettings(nodes=1, session_timeout_ms=10_000, kafka_release=f"command:{command}")
-    await (await RealCluster.start(settings, directory, kind=KafkaNodes)).stop()
+    await (await ZooKeeperCluster.start(settings, directory, kind=KafkaNodes)).stop()
 
 
 def test_rejects_a_node_that_registers_its_own_address(tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ from pytest_kcontroller.cluster.hosts.docker.network import proxy_server_choice
 from pytest_kcontroller.cluster.hosts.local import LocalHost
 from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
 from pytest_kcontroller.cluster.program import Program
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.proxy.server_choice import (
     BINARY,
@@ -131,7 +131,7 @@ def test_a_toxiproxy_binary_on_the_path_is_not_the_default(tmp_path: Path, monke
 @needs_linux("the docker backend")
 def test_rejects_kafka_brokers_in_docker_before_anything_starts(tmp_path: Path) -> None:
     with pytest.raises(NotOnThisBackend, match="Apache Kafka brokers cannot run in Docker containers"):
-        asyncio.run(RealCluster.start(ClusterSettings(), tmp_path, host=DockerHost(), kind=KafkaNodes))
+        asyncio.run(ZooKeeperCluster.start(ClusterSettings(), tmp_path, host=DockerHost(), kind=KafkaNodes))
     assert not any(tmp_path.iterdir())
 
 
@@ -140,7 +140,7 @@ def test_rejects_a_program_on_the_wrong_host(tmp_path: Path) -> None:
     for image, host in (("", DockerHost()), ("serve:1", LocalHost())):
         settings = ClusterSettings(program=Program(command=("serve", "{zk}"), image=image))
         with pytest.raises(NotOnThisBackend, match="a program with an `image` must run in Docker"):
-            asyncio.run(RealCluster.start(settings, tmp_path, host=host))
+            asyncio.run(ZooKeeperCluster.start(settings, tmp_path, host=host))
 
 
 def test_an_unknown_backend_is_a_usage_error() -> None:

@@ -8,7 +8,7 @@ import pytest
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.controllers import check_controllers
 from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.cluster.tree import PartitionInfo, Tree, report_mismatch, unknown_leader
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.fixtures.cluster import marker
@@ -87,7 +87,7 @@ def test_other_releases_are_rejected(release):
 @needs_linux("the kafka backend")
 def test_nothing_starts(settings, kind, message, tmp_path):
     with pytest.raises(NotOnThisBackend, match=message):
-        asyncio.run(RealCluster.start(settings, tmp_path, kind=kind))
+        asyncio.run(ZooKeeperCluster.start(settings, tmp_path, kind=kind))
     assert not list(tmp_path.iterdir())
 
 

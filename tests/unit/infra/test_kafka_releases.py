@@ -9,7 +9,7 @@ import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.nodes.kafka.nodes import KafkaNodes
-from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.cluster.real.zookeeper_cluster import ZooKeeperCluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.jvm.fetchers import pom
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
@@ -43,7 +43,7 @@ def test_rejects_several_log_dirs_before_kafka_1_0(
 ) -> None:
     monkeypatch.setenv(RELEASE_VARIABLE, version)
     with pytest.raises(NotOnThisBackend, match=rf"Kafka {version} halt .*\n  -> use Kafka 1\.0 or newer"):
-        asyncio.run(RealCluster.start(ClusterSettings(nodes=1, log_dirs=2), tmp_path, kind=KafkaNodes))
+        asyncio.run(ZooKeeperCluster.start(ClusterSettings(nodes=1, log_dirs=2), tmp_path, kind=KafkaNodes))
     assert not any(tmp_path.iterdir())
     check_log_dirs(version, 1)
     check_log_dirs("1.0.2", 2)

@@ -43,7 +43,7 @@ def _cluster_values(cluster: RealCluster) -> dict[str, object]:
     links = cluster.links
     values: dict[str, object] = {"seed": cluster.settings.seed}
     if cluster.has(ZNODES):
-        values["zk"] = cluster.zookeeper.connect_string
+        values["zk"] = cluster.host.zookeeper.connect_string
     values["bootstrap"] = bootstrap = ",".join(str(links.client_address(node)) for node in cluster.nodes)
     values["security"] = cluster.security.write_client_files(bootstrap)
     settings = cluster.security.client_config(bootstrap, "confluent-kafka")
