@@ -3,8 +3,9 @@
 import tomllib
 from pathlib import Path
 
-from kcontroller_chaos.campaign.defaults import as_new_file, copy_name
+from kcontroller_chaos.campaign.defaults import as_new_file
 from kcontroller_chaos.campaign.file import parse_campaign
+from kcontroller_chaos.campaign.origin import copy_name
 from kcontroller_chaos.campaign.toml_format import document_lines
 from kcontroller_chaos.search.spec import RunSpec
 

@@ -4,7 +4,8 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
-from kcontroller_chaos.campaign.defaults import as_new_file, copy_name
+from kcontroller_chaos.campaign.defaults import as_new_file
+from kcontroller_chaos.campaign.origin import copy_name
 from kcontroller_chaos.runner.provenance import tracked_path
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.summary import Summary

@@ -342,7 +342,7 @@ def test_an_action_that_needs_its_topic_is_rejected_without_it():
 KEYS = {
     "drills": "duplicates in_order respawn singleton also skip",
     "drill": "name description mistake needs copies duplicates on_request",
-    "campaign": "name duration_s overtime_s seeds delay_s allow_overlap concurrent_topics default_loss_limit "
+    "campaign": "name origin duration_s overtime_s seeds delay_s allow_overlap concurrent_topics default_loss_limit "
     "fault_during_plan restarts_wait",
     "cluster": "nodes controllers racks layout layout_configs log_dirs zookeeper session_timeout_ms assignment selectors "
     "plugin_limit_s strict_policies kafka_compat kafka_release config timed_invariants assignment_fallback "

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.campaign.defaults import copy_name
 from kcontroller_chaos.campaign.file import parse_campaign
+from kcontroller_chaos.campaign.origin import copy_name
 from pytest_kcontroller.errors import UsageError
 from tests.tools.campaign_texts import SHRUNK_COMMENT, shrunk_text
 
@@ -106,3 +106,17 @@ def test_only_a_file_that_repeats_a_run_has_the_plugin_defaults_of_1_3():
         load(text)
     assert load(text, stored=True).cluster.plugin_defaults == "1.3"
     assert load(text, name=copy_name(text.encode())).cluster.plugin_defaults == "1.3"
+
+
+@pytest.mark.parametrize(("origin", "is_shrunk"), [("shrunk", True), ("copy", False)])
+def test_a_key_says_where_a_file_came_from(origin, is_shrunk):
+    text = """
+    campaign = { name = "gate", duration_s = 60, allow_overlap = false, origin = "ORIGIN" }
+    thresholds = { max_longest_outage_s = 40 }
+    topics = [{ name = "orders", replication_factor = 3 }]
+    workload = [{ kind = "produce" }]
+    faults = [{ kind = "kill", at_s = 0, duration_s = 45 }]
+    """
+    assert load(text.replace("ORIGIN", origin)).is_shrunk == is_shrunk
+    with pytest.raises(UsageError, match="target"):
+        load(text.replace(', origin = "ORIGIN"', ""))

@@ -45,7 +45,7 @@ NOT_DRAWN = {
         "thresholds.choices_differed",
     },
     "the nodes do not read what a record contains": {"produce.value", "produce.key"},
-    "it changes no run": {"thresholds.may_be_unused"},
+    "it changes no run": {"thresholds.may_be_unused", "campaign.origin"},
     "it needs Kafka's brokers": {"cluster.controllers", "cluster.security", "target coordinator-of"},
     "random times reach the same moments": {
         "workload.when",
