@@ -17,13 +17,23 @@ from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn
 from kcontroller_chaos.history.txn_cache import TxnCache
 from kcontroller_chaos.history.typed import ZkTreeLine, ZkTxnLine, returns_lines, yields_rows
 from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema, with_codes
-from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, RunControllers, RunKraft, ZkTree
+from pytest_kcontroller.model.history import (
+    NodeMetadata,
+    NodeStarted,
+    NodeStatus,
+    RunControllers,
+    RunKafka,
+    RunKraft,
+    ZkTree,
+)
 from pytest_kcontroller.model.history.event import HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
 
 Event = Mapping[str, Any]
 Kind = str | type[HistoryEvent]
 _ORDER = itemgetter("t_us", "writer", "seq")
+_RECORDS_KAFKA = 24
+"""The first schema with `run.kafka`."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -101,6 +111,18 @@ class History:
     def controllers(self) -> tuple[int, ...]:
         """The ids of the nodes that only control. Empty unless the cluster has `controllers`."""
         return tuple(node for event in self.of(RunControllers) for node in event["nodes"])
+
+    @property
+    def on_kafka(self) -> bool:
+        """Whether the brokers are Apache Kafka's. Older runs show that only by the lack of built-in brokers."""
+        if self.schema < _RECORDS_KAFKA:
+            return bool(self.controllers) or not self.of(NodeStarted)
+        return bool(self.controllers or self.of(RunKafka, RunKraft))
+
+    @property
+    def has_kafkas_controller(self) -> bool:
+        """Whether no node is built in, so that none reports its own state."""
+        return self.on_kafka and not self.controllers
 
     @property
     def is_kraft(self) -> bool:

@@ -509,6 +509,9 @@ class RunFailedLine(Line):
     workload: ReadOnly[str]
     limit: ReadOnly[str]
 
+class RunKafkaLine(Line):
+    kind: ReadOnly[Literal["run.kafka"]]
+
 class RunKraftLine(Line):
     kind: ReadOnly[Literal["run.kraft"]]
     controller: ReadOnly[int]
@@ -1012,6 +1015,8 @@ class _Lines(Protocol):
     def __call__(self, kind: type[history.RunEnded], /) -> tuple[RunEndedLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.RunFailed], /) -> tuple[RunFailedLine, ...]: ...
+    @overload
+    def __call__(self, kind: type[history.RunKafka], /) -> tuple[RunKafkaLine, ...]: ...
     @overload
     def __call__(self, kind: type[history.RunKraft], /) -> tuple[RunKraftLine, ...]: ...
     @overload

@@ -17,7 +17,7 @@ from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.cluster import NO_LEADER
-from pytest_kcontroller.model.history import NodeStarted, RunStarted
+from pytest_kcontroller.model.history import RunStarted
 from pytest_kcontroller.utils.text import format_item, format_value
 
 
@@ -56,7 +56,7 @@ class LeaderInIsr(Invariant):
 
 
 def _forbidden_elections(history: History, checks: int) -> Iterator[Violation]:
-    if not history.of(RunStarted) or not history.of(NodeStarted):
+    if not history.of(RunStarted) or history.has_kafkas_controller:
         return
     settings = Settings(history)
     for change in facts_of(history).states:

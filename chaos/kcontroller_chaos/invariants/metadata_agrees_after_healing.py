@@ -11,7 +11,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import silent_nodes
 from pytest_kcontroller.cluster.tree import metadata_pairs
-from pytest_kcontroller.model.history import NodeStarted, RunEnded
+from pytest_kcontroller.model.history import RunEnded
 from pytest_kcontroller.utils.text import format_value
 
 
@@ -24,7 +24,7 @@ class MetadataAgreesAfterHealing(Invariant):
     def check(self, history: History) -> Verdict:
         tree = history.tree
         reports = history.metadata.values()
-        if tree is not None and not reports and not history.of(NodeStarted):
+        if tree is not None and not reports and history.has_kafkas_controller:
             return Verdict.of(0)  # only built-in nodes report their metadata
         if tree is None or not reports:
             return Verdict.unknown("the run did not finish: no node.metadata or zk.tree event")

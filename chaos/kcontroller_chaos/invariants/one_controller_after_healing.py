@@ -12,7 +12,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.typed import ZkTreeLine
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import silent_nodes
-from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned, NodeStarted
+from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned
 
 
 class OneControllerAfterHealing(Invariant):
@@ -23,7 +23,7 @@ class OneControllerAfterHealing(Invariant):
 
     def check(self, history: History) -> Verdict:
         tree = history.tree
-        if tree is not None and not history.of(NodeStarted):
+        if tree is not None and history.has_kafkas_controller:
             return self._by_zookeeper(tree)
         if tree is None or not history.statuses:
             return Verdict.unknown("the run did not finish: no node.status or zk.tree event")

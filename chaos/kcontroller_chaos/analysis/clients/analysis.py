@@ -32,7 +32,7 @@ from kcontroller_chaos.analysis.health.exits import SIGKILLED
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import FaultSkipped, HealthChecked, NodeStatus, ProduceDisturbed, RequestDisturbed
+from pytest_kcontroller.model.history import FaultSkipped, HealthChecked, ProduceDisturbed, RequestDisturbed
 from pytest_kcontroller.model.workload_target import is_workload_target
 from pytest_kcontroller.utils.wording import abridge, pluralize
 
@@ -106,7 +106,7 @@ class Analysis:
 
     def __init__(self, history: History) -> None:
         commands = applications(history)
-        is_kafka = bool(history.controllers) or not history.of(NodeStatus)  # built-in nodes keep every offset
+        is_kafka = history.on_kafka  # built-in nodes keep every offset
 
         @cache
         def gaps_by(topic: str) -> str | None:
