@@ -10,7 +10,7 @@ then by whether they concern an affected node, then by their distance in time.
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, Literal, cast
 
 from kcontroller_chaos.analysis.facts.replay import facts_of
 from kcontroller_chaos.analysis.faults import faults_behind
@@ -78,7 +78,7 @@ def _invariant_window(history: History, entry: InvariantEntry, nodes: Mapping[st
     window = _window(history, focus, named, at_us, affected, context=located, until_us=until_us)
     for fault in faults:
         window["from_us"] = max(0, min(window["from_us"], int(fault["t_us"]) - _LEAD_US))
-    return {"about": "invariant", "name": entry["name"], "partition": partition, "nodes": affected, **window}
+    return _named_window(window, "invariant", entry["name"], partition, affected)
 
 
 def _application_window(history: History, name: str, witness: Witness, nodes: Mapping[str, int]) -> FailureWindow:
@@ -91,7 +91,7 @@ def _application_window(history: History, name: str, witness: Witness, nodes: Ma
     partition = _partition(witness)
     window = _window(history, Focus(nodes, partition), named[:MAX_NODES], at_us, [], since_us=since_us)
     cause = Cause(progress_us=progress_us, faults=list(dict.fromkeys(event["fault"] for event in named)))
-    return {"about": "invariant", "name": name, "partition": partition, "nodes": [], "application": cause, **window}
+    return _named_window(window, "invariant", name, partition, []) | {"application": cause}
 
 
 def _outage_events(history: History, witness: Witness, partition: str, from_us: int, to_us: int) -> list[Event]:
@@ -111,7 +111,13 @@ def _fault_window(history: History, fault: FaultEntry, nodes: Mapping[str, int])
 
     affected = _nodes(fault, nodes)
     window = _window(history, Focus(nodes), own[:1], at_us, affected)
-    return {"about": "fault", "name": fault["id"], "partition": None, "nodes": affected, **window}
+    return _named_window(window, "fault", fault["id"], None, affected)
+
+
+def _named_window(
+    window: Window, about: Literal["invariant", "fault"], name: str, partition: str | None, nodes: list[int]
+) -> FailureWindow:
+    return cast(FailureWindow, {"about": about, "name": name, "partition": partition, "nodes": nodes, **window})
 
 
 def violation_start_us(history: History, entry: InvariantEntry) -> int | None:

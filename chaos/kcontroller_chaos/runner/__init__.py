@@ -12,6 +12,7 @@ The run:
     overtime           the run's time limit
     provenance         the commit and CI job that run.json records
     unused             notes on campaign keys that have no effect
+    short_timeouts     notes on a gate's timeouts that are shorter than Kafka's
 
 When and where a fault starts:
     triggers           waiting for the triggers of `when` and `until`
@@ -21,6 +22,7 @@ When and where a fault starts:
     admission          whether a fault may start now
     claims             the resources that active faults hold exclusively
     targets            resolving a target, such as `controller`, to nodes
+    coordinators       the broker that `coordinator-of:` names
     logged_roles       the controller and the leaders while ZooKeeper is down
 
 How a fault runs:
@@ -29,7 +31,7 @@ How a fault runs:
     interruption       a fault on a node that is still recovering from an earlier fault
 
 Client workloads:
-    workload_runner    starting and stopping workloads, and their final reads
+    workload_runner    starting workloads, waiting until they are ready, stopping them, and their final reads
     workload_faults    killing, stopping and pausing the copies of a `command` workload
     application_faults unusual input, evicting consumers, and starting a further copy
 

@@ -23,7 +23,10 @@ Entry = tuple[int, str]
 
 
 class Run:
-    """Builds a history in which each call takes one second. Broker 1 leads in epoch 0, and `a` is at offset 0."""
+    """Builds a history in which each call takes one second. Broker 1 leads in epoch 0, and `a` is at offset 0.
+
+    The brokers are Kafka's, unless the test adds a `node.status`.
+    """
 
     def __init__(self, config: dict[str, Any] | None = None, topic: dict[str, str] | None = None) -> None:
         self.events: list[dict[str, Any]] = [engine("run.started", t_us=0)]
@@ -89,7 +92,9 @@ class Run:
     def history(self) -> History:
         state = LED | {"replicas": [1, 2, 3], "leader": self.leader, "isr": self.final["isr"]}
         tree = TREE | {"t_us": self.tick(), "brokers": self.final["brokers"], "partitions": [state]}
-        return build_history([*self.events, tree, engine("run.ended", t_us=self.tick())], operations=self.steps)
+        is_builtin = any(event["kind"] == "node.status" for event in self.events)
+        events = self.events if is_builtin else [engine("run.kafka", t_us=0), *self.events]
+        return build_history([*events, tree, engine("run.ended", t_us=self.tick())], operations=self.steps)
 
     def verdicts(self, **thresholds: float) -> Any:
         return evaluate_history(self.history(), None, INVARIANTS, run={"thresholds": thresholds})

@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import tomllib
 from dataclasses import replace
 from pathlib import Path
 
@@ -117,9 +118,11 @@ def test_a_copy_of_a_stored_gate_keeps_its_short_timeouts_and_its_moment():
     assert (copy.cluster.session_timeout_ms, producer.workload.request_timeout_s, copy.spread_s) == (3000, 0, 0)
 
 
-def test_a_copy_with_current_names_and_defaults_is_unchanged():
-    data = f"# a comment\n{KILL}".encode()
-    assert as_new_file(data, Path("campaign.toml"), current_defaults(gate=False)) == data
+def test_a_copy_with_current_names_and_defaults_gains_only_its_origin():
+    text = f'campaign = {{ name = "x", duration_s = 1 }}\n{KILL}'
+    copy = tomllib.loads(as_new_file(text.encode(), Path("campaign.toml"), current_defaults(gate=False)).decode())
+    assert copy["campaign"].pop("origin") == "copy"
+    assert copy == tomllib.loads(text)
 
 
 @pytest.mark.parametrize(("name", "current"), former.INVARIANTS.items())

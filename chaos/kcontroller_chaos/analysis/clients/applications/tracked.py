@@ -1,4 +1,4 @@
-"""Finds and explains what is wrong with the messages of a topic that a test tracks.
+"""Finds and explains what is wrong with the messages of a topic that a test tracks or a campaign expects.
 
 See docs/2-other-uses/kafka-records.md (Check records).
 """
