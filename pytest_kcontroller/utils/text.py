@@ -52,6 +52,10 @@ def clean_pasted(text: str) -> str:
     return re.sub(_QUOTING, lambda quote: " " * len(quote[0]), spaced)
 
 
+def without_colours(text: str) -> str:
+    return re.sub(_COLOUR_CODE, "", text)
+
+
 def short_repr(value: object) -> str:
     """Returns the repr of a value, truncated if it is long."""
     text = repr(value)

@@ -104,7 +104,7 @@ def _thinned(lags: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
 
 def _first_messages(history: History, messages: Sequence[Mishandled]) -> Iterator[MessageEntry]:
     listed = Counter[str]()
-    for message in sorted(messages, key=lambda message: message.times_us[-1:]):
+    for message in sorted(messages, key=lambda message: (message.state == "repeated", message.times_us[-1:])):
         listed[message.state] += 1
         if listed[message.state] <= MAX_MESSAGES:
             yield MessageEntry(

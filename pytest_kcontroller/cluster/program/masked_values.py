@@ -22,6 +22,14 @@ def mask_secrets_of(commands: Iterable[Sequence[str]], env: Mapping[str, str], e
     mask_references("\n".join(written))
 
 
+def mask_inherited_secrets() -> None:
+    """CI passes secrets in the environment, and a report shows the end of an application's output."""
+    for name, value in os.environ.items():
+        if is_secret(name, value) and not os.path.isabs(value):  # noqa: PTH117 - such as the path of a key file
+            hide_secrets(value, _add)
+            add_secret(value, is_guessed=True)
+
+
 def mask_references(text: str) -> None:
     """Masks the value of each `<secret from $NAME>`. A stored copy has such references for guessed secrets too."""
     for variable in REFERENCE.findall(text):

@@ -16,6 +16,7 @@ class DrillFigures:
     recovery_s: float | None = None
     lag: int | None = None
     repeated: int | None = None
+    lost: int | None = None  # the messages that the application lost or skipped
 
 
 def _worst(figure: str) -> str:
@@ -28,7 +29,8 @@ DRILL_FIGURES = f"""if(max(drill) IS NULL, NULL, named_struct(
     'unrecovered', count_if(exists(map_values(result.records.consumer_recoveries_s), s -> s IS NULL)),
     'recovery_s', {_worst("consumer_recovery_s")},
     'lag', try_cast({_worst("consumer_lag")} AS bigint),
-    'repeated', try_cast({_worst("greatest(records_duplicated, records_reprocessed)")} AS bigint)))"""
+    'repeated', try_cast({_worst("greatest(records_duplicated, records_reprocessed)")} AS bigint),
+    'lost', try_cast({_worst("greatest(records_skipped, result.records.expected_lost)")} AS bigint)))"""
 """Aggregates the rows of `with_run_columns`."""
 
 
@@ -42,4 +44,5 @@ def combined(parts: Sequence[DrillFigures]) -> DrillFigures | None:
         recovery_s=max((part.recovery_s for part in parts if part.recovery_s is not None), default=None),
         lag=max((part.lag for part in parts if part.lag is not None), default=None),
         repeated=max((part.repeated for part in parts if part.repeated is not None), default=None),
+        lost=max((part.lost for part in parts if part.lost is not None), default=None),
     )

@@ -27,12 +27,13 @@ class DrillLine:
 def drill_line(row: CampaignRow, setup: str, runs: Cell, history: History) -> DrillLine:
     """`runs` counts its verdicts. One word is enough for a single run."""
     assert row.drill is not None
+    campaign = row.title.replace(f"-{row.drill.name}", "", 1)
     verdict = Cell(runs.text.removeprefix("1 of 1 run "), runs.style)
     if row.drill.not_applicable == row.total and runs.style == "held":
-        verdict = Cell(NOT_APPLICABLE, "soft")
-    elif row.drill.not_applicable:
+        return DrillLine(DrillFigures(row.drill.name), campaign, setup, Cell(NOT_APPLICABLE, "soft"), Cell(""))
+    if row.drill.not_applicable:
         verdict = Cell(f"{verdict.text} ({row.drill.not_applicable} {NOT_APPLICABLE})", verdict.style)
-    return DrillLine(row.drill, row.title.replace(f"-{row.drill.name}", "", 1), setup, verdict, _since(row, history))
+    return DrillLine(row.drill, campaign, setup, verdict, _since(row, history))
 
 
 def drill_table(lines: Sequence[DrillLine]) -> Table:
@@ -46,11 +47,19 @@ def drill_table(lines: Sequence[DrillLine]) -> Table:
             "time to recover", lambda line: recovery_cell(line.figures.recovery_s, line.figures.unrecovered), "number"
         ),
         shown("greatest lag", lambda line: count(line.figures.lag), "number"),
+        shown("lost messages", _lost, "number"),
         shown("repeated records", lambda line: count(line.figures.repeated), "number"),
         shown("fails since", lambda line: line.since, "labelled"),
     ]
     ordered = sorted(lines, key=lambda line: (not line.warns, line.verdict.style != "violated"))
     return Table("Drills", columns, ordered, source="tables/runs.parquet", warns=lambda line: line.warns)
+
+
+def _lost(line: DrillLine) -> Cell:
+    """Nothing says which messages a producer without input owes."""
+    if line.figures.lost is None and line.verdict.style == "held":
+        return Cell("not checked", "soft")
+    return Cell(count(line.figures.lost), "violated" if line.figures.lost else "")
 
 
 def _since(row: CampaignRow, history: History) -> Cell:

@@ -68,6 +68,7 @@ def report(spark, tmp_path_factory):
     add_run(second, "hang-at-cut", "shop-cut", drill="cut")
     idle = add_run(second, "kill-skips", "shop-drawn-6", drill="drawn-6")  # the run skipped this fault
     change_json(idle / "verdicts.json", as_held)
+    add_run(second, "kill-skips", "shop-kills", drill="kills")
     add_run(second, "kill-skips", "skips")
     add_run(second, "kraft-wiped-replica", "lossy", expected=[LAPSED])
     (root / "large_sections.py").write_text(LARGE_SECTIONS)
@@ -99,10 +100,12 @@ def test_drills_are_one_table_with_their_figures_and_the_first_bad_commit(report
         "verdict": "violated",
         "time to recover": "did not recover",
         "greatest lag": "28",
-        "repeated records": drills["cut"]["repeated records"],
+        "lost messages": "",
+        "repeated records": "0",
         "fails since": f"commit {BAD[:10]} (2026-03-02)",
     }
-    assert drills["drawn-6"]["verdict"] == "not applicable"
+    assert set(drills["drawn-6"].values()) == {"drawn-6", "not applicable", ""}
+    assert drills["kills"]["lost messages"] == "2"
     assert rows_of(report.overview.campaigns.table).keys() == {"lossy", "skips"}
     for text in (overview_text(report.overview), report.page.with_name("report.md").read_text()):
         assert re.search(r"cut\W+violated\W+did not recover", text)
@@ -148,6 +151,7 @@ def test_summary_json_has_the_drills_and_the_trends_of_their_figures(report):
         ("cut", "held"),
         ("cut", "violated"),
         ("drawn-6", "held"),
+        ("kills", "violated"),
     ]
     (trend,) = summary["history"]["trends"]
     assert [point["consumer_lag"]["median"] for point in trend["points"]] == [28, 28]

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.applications.skips import Trail
 from kcontroller_chaos.analysis.clients.records.outages import outage_text
 from kcontroller_chaos.evaluation import application_timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_run
@@ -21,6 +22,9 @@ from kcontroller_reports.output.overview import build_overview
 from kcontroller_reports.output.page import page_html
 from kcontroller_reports.output.run_tables import span_tables
 from kcontroller_reports.output.timelines import Application, read_timeline
+from pytest_kcontroller.cluster.nodes.program.output import tail
+from pytest_kcontroller.cluster.program.masked_values import mask_inherited_secrets
+from pytest_kcontroller.masking import forget_secrets
 from tests.tools.recorded_runs import unpack
 from tests.tools.summaries import FAILURE, RUN, summary
 
@@ -223,3 +227,20 @@ def test_a_long_lag_keeps_its_peak_and_its_end():
     kept = application_timeline._thinned(lags)
     assert len(kept) <= application_timeline.MAX_LAGS
     assert (4_321, 10_000) in kept and kept[-1] == lags[-1]
+
+
+def test_a_consumer_goes_on_at_the_lowest_offset_of_one_read():
+    skip = Trail([(1, 65), (2, 69), (2, 67), (2, 68), (3, 70)]).skip_of(66)
+    assert (skip.from_us, skip.to_us, skip.offset) == (1, 2, 67)
+
+
+def test_the_end_of_a_log_has_no_colours_and_no_inherited_secret(tmp_path, monkeypatch):
+    monkeypatch.setenv("API_TOKEN", "inherited-ocelot")
+    monkeypatch.setenv("TOKEN_FILE", "/etc/billing/key")
+    log = tmp_path / "app.log"
+    log.write_text("\x1b[32mINFO\x1b[0m token inherited-ocelot from /etc/billing/key\n")
+    mask_inherited_secrets()
+    try:
+        assert tail(log) == ["INFO token **************** from /etc/billing/key"]
+    finally:
+        forget_secrets()

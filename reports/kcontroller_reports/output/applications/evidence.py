@@ -59,7 +59,7 @@ def application_evidence(timeline: Timeline, window: Window | None, directory: s
 
 def _messages(application: Application, timeline: Timeline) -> Table:
     columns = [
-        shown("message", lambda message: message.value, "first name"),
+        shown("message", lambda message: message.value, "first"),
         Column("state", "state"),
         shown("record", lambda message: message.partition and f"{message.partition}, offset {message.offset}"),
         shown("when", lambda message: with_names(message.when, timeline.applications), "soft wide"),

@@ -124,7 +124,7 @@ class _Judge:
         if behind := next((lane for lane in self._lanes if self._missing[lane]), None):
             state = "had exited" if consumer.has_exited else "was still working when the run's time ended"
             hint = "" if consumer.has_exited else "; lower the input's `rate`, or increase `overtime_s`"
-            lacks = self._lack(behind, self._missing[behind])
+            lacks = self._lack(behind, self._missing[behind][0], sum(map(len, self._missing.values())) - 1)
             return Verdict.unknown(f"{self._who} {state}: {lacks}; {self._story(consumer.last_us)}{hint}")
         if is_late:
             return Verdict.unknown(self._explain_no_start())
@@ -216,7 +216,8 @@ class _Judge:
             return self._stalled(lane, stall, checks)
         for lane in self._lanes:
             if has_exited and self._missing[lane] and self._channel.entry is not None:
-                seen = f"{self._who} exited, and {self._lack(lane, self._missing[lane])}"
+                others = sum(map(len, self._missing.values())) - 1
+                seen = f"{self._who} exited, and {self._lack(lane, self._missing[lane][0], others)}"
                 last_us = self._consumer.last_us
                 seen += f"; {self._story(last_us)}"
                 return self._violated(checks, seen, lane, self._missing[lane][0], last_us, last_us)
@@ -243,7 +244,7 @@ class _Judge:
         else:
             went = f"{'started' if skip.is_start else 'went on'} at offset {skip.offset} at {seconds(skip.to_us)}"
             how = f"it {went}; before that, {self._story(skip.from_us, skip.to_us)}"
-        seen = f"{self._who} lost {pluralize(count, 'message')}: {self._lack(lane, [first])}; {how}"
+        seen = f"{self._who} lost {pluralize(count, 'message')}: {self._lack(lane, first)}; {how}"
         if self._channel.entry is None and self._consumer.restarts:
             seen += f"; {_BUFFER_HINT}"
         if skip is None:
@@ -251,7 +252,7 @@ class _Judge:
         return self._violated(checks, seen, lane, first, skip.to_us, skip.from_us or None)
 
     def _stalled(self, lane: Lane, stall: Stall, checks: int) -> Verdict:
-        what = f"{self._who} stalled: at {seconds(stall.t_us)}, {self._lack(lane, [stall.waiting])}"
+        what = f"{self._who} stalled: at {seconds(stall.t_us)}, {self._lack(lane, stall.waiting)}"
         patience = f"it made no progress there for {stall.patience_us / 1e6:.0f} s without a fault"
         story = self._story(stall.progress_us or 0, stall.t_us)
         hint = "if it may pause for that long, increase `catch_up_s`"
@@ -279,9 +280,8 @@ class _Judge:
         }
         return Verdict.violated(checks, seen=seen, where=f"{tp}, offset {first.offset}", witness=with_base64(witness))
 
-    def _lack(self, lane: Lane, missing: Sequence[Input]) -> str:
-        first = missing[0]
-        more = f" and {len(missing) - 1:,} more" if len(missing) > 1 else ""
+    def _lack(self, lane: Lane, first: Input, others: int = 0) -> str:
+        more = f" and {others:,} more" if others else ""
         message = f"{quote_value(as_text(first.identity))} from {lane.partition} offset {first.offset}{more}"
         if self._channel.entry is not None:
             return f"{self._output} lacks {message}"
@@ -293,7 +293,7 @@ class _Judge:
         since = dict.fromkeys(str(fault) for fault in periods if fault.to_us >= last_us and fault.asked_us <= until_us)
         last = f"its last progress was at {seconds(last_us)}" if last_us else "it had no progress there"
         faults = describe_faults(self._history, last_us, last_us)
-        if since:
+        if any(last_us < fault.asked_us <= until_us for fault in periods):
             faults = f"followed by {abridge(list(since), ' and ', limit=5)}"
         return f"{last}, {faults}; {self._log}"
 

@@ -2,7 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Iterable
-from itertools import accumulate
+from itertools import accumulate, islice, takewhile
 from typing import NamedTuple
 
 from kcontroller_chaos.analysis.faults import describe_faults
@@ -45,7 +45,10 @@ class Trail:
         index = bisect_right(self._highest, offset)  # the first step beyond the record
         if index == len(self._processed):
             return None
-        to_us, later_offset = self._processed[index]
+        to_us, _ = self._processed[index]
+        # One read of an output returns its partitions one after another, not in the order of their writes.
+        same_read = takewhile(lambda step: step[0] == to_us, islice(self._processed, index, None))
+        later_offset = min(later for _, later in same_read if later > offset)
         if index == 0:
             return Skip(0, to_us, later_offset, is_start=True)
         from_us, _ = self._processed[index - 1]
