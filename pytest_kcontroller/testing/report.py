@@ -4,7 +4,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
-from pytest_kcontroller.model.policies import waiver_hint
+from pytest_kcontroller.model.policies import RACKS, waiver_hint
+from pytest_kcontroller.testing import names as name_kinds
 from pytest_kcontroller.testing.rules import Rules, Violation
 from pytest_kcontroller.testing.series_effect import SeriesEffect
 from pytest_kcontroller.utils.wording import abridge, inflect
@@ -77,7 +78,13 @@ class Report:
         for verdict in (Verdict.NOTED, Verdict.NEVER_EXERCISED, Verdict.WAIVED, Verdict.NOT_CHECKED):
             if names := [rule for rule in self.rules_with(verdict) if rule not in irrelevant]:
                 text += f"; {verdict}: {', '.join(names)}"
+                if verdict is Verdict.NEVER_EXERCISED and RACKS in names and not self._has_rack_names:
+                    text += " (if your cluster has racks, pass --rack-names)"
         return text
+
+    @property
+    def _has_rack_names(self) -> bool:
+        return bool(self.used.get(name_kinds.RACKS) or self.unused.get(name_kinds.RACKS))
 
     def name_lines(self) -> list[str]:
         """Lists the user's names, unless the plugin stopped the check before they were reported."""

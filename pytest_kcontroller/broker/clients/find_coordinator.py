@@ -31,7 +31,8 @@ def reject(context: ClientContext, key_type: int, key: str) -> ApiError:
         error = ErrorCode.INVALID_REQUEST
         why = (
             f"built-in nodes do not support consumer groups (group {name}): "
-            f"{USE_KAFKA}; or assign partitions and offsets in the client"
+            f"{USE_KAFKA}; a client that assigns its partitions can ignore this error, "
+            "if it disables commits and gives each partition a start offset"
         )
     context.state.refusals.add(why, needs_kafka=True, of_group=key_type != TRANSACTION)
     return ApiError(error, why)

@@ -236,6 +236,16 @@ def test_a_rejection_records_whether_kafka_would_serve_it(tmp_path, message, con
     assert [event["needs_kafka"] for event in events if event["kind"] == "node.refused-request"] == [needs_kafka]
 
 
+def test_a_client_that_assigns_its_partitions_is_told_what_else_it_needs(tmp_path):
+    """librdkafka looks for a coordinator even after `assign()`."""
+
+    async def script(world: ClientWorld) -> None:
+        await world.send(m.FindCoordinatorRequest(key="billing"))
+
+    (why,) = (event["why"] for event in run_script(tmp_path, script).events if event["kind"] == "node.refused-request")
+    assert why.endswith("can ignore this error, if it disables commits and gives each partition a start offset")
+
+
 def test_a_rejection_records_whether_it_was_of_a_group(tmp_path):
     async def script(world: ClientWorld) -> None:
         await world.send(m.FindCoordinatorRequest(key="billing"))

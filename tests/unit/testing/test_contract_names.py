@@ -157,7 +157,8 @@ def test_the_output_names_the_brokers_and_the_waiver(capsys: pytest.CaptureFixtu
     output = capsys.readouterr().out
     assert "\nbrokers used: 1003\n" in output
     assert '  policy  if this is intended, add "spread" to the list `kcontroller_waive` ' in output
-    assert output.endswith("; never exercised: racks, consistent-racks; waived: rejections\n")
+    hint = "(if your cluster has racks, pass --rack-names)"
+    assert output.endswith(f"; never exercised: racks, consistent-racks {hint}; waived: rejections\n")
 
 
 @pytest.mark.slow
