@@ -123,7 +123,7 @@ nav:
       - 3-reference/glossary.md
       - 3-reference/compatibility.md
       - Changelog: 3-reference/changelog.md
-      - 3-reference/earlier-upgrades.md
+      - Earlier upgrades: 3-reference/upgrading.md
   - Internals:
       - 4-internals/verdicts.md
       - 4-internals/invariants.md

@@ -41,7 +41,7 @@ def project(spark, tmp_path_factory):
     options = ("--backend=sim", "--seeds=1", "--selector=offline=least-loaded")
     ran = run_kcontroller("campaign", "run", "builtin:smoke", *options, cwd=project)
     assert ran.returncode == 0, ran.stdout + ran.stderr
-    (project / "plain_export.py").write_text(recipe("docs/3-reference/earlier-upgrades.md", "plain") + EXPORT)
+    (project / "plain_export.py").write_text(recipe("UPGRADING.md", "plain") + EXPORT)
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(project)
         write_report(spark, find_sources(spark, [project / "runs"]), project / "report", plugins=["plain_export"])
