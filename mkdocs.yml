@@ -148,5 +148,5 @@ nav:
   - Development:
       - Architecture: development/architecture.md
       - Contributing: development/contributing.md
-      - development/adding.md
-      - development/maintaining.md
+      - Add a built-in feature: development/adding.md
+      - Maintain the project: development/maintaining.md

@@ -48,7 +48,7 @@ def runs():
     patroni = os.environ.get("KC_TEST_PATRONI")
     postgres = sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))
     if not patroni or not postgres:
-        skip_or_fail("patroni", "needs Debian's PostgreSQL, and KC_TEST_PATRONI (see docs/development/maintaining.md)")
+        skip_or_fail("patroni", "needs Debian's PostgreSQL, and KC_TEST_PATRONI (see contributing/maintaining.md)")
     environment = {**os.environ, "PATH": f"{patroni}/bin:{postgres[-1].parent}:{os.environ['PATH']}"}
     # pytest's temporary directories are closed to the user postgres.
     with tempfile.TemporaryDirectory() as directory:
