@@ -73,11 +73,10 @@ validation:
 nav:
   - Contents: README.md
   - Manual:
-      - Getting started: 1-manual/1-getting-started.md
-      - Test a Kafka application: 1-manual/1-kafka-application.md
-      - Install: 1-manual/2-install.md
-      - The controller: 1-manual/3-controller.md
-      - Add fixtures to a suite: 1-manual/4-fixtures.md
+      - Install: 1-manual/1-install.md
+      - Test a Kafka application: 1-manual/2-kafka-application.md
+      - Add fixtures to a suite: 1-manual/3-fixtures.md
+      - Getting started with a selector: 1-manual/4-getting-started.md
       - Write a plugin: 1-manual/5-plugins.md
       - Write a campaign: 1-manual/6-campaigns.md
       - Run campaigns in CI: 1-manual/7-ci.md
@@ -117,6 +116,7 @@ nav:
       - 3-reference/cli.md
       - 3-reference/environment.md
       - 3-reference/toxiproxy.md
+      - 3-reference/controller.md
       - 3-reference/nodes.md
       - 3-reference/kafka-names.md
       - 3-reference/performance.md

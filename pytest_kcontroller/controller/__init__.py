@@ -1,4 +1,4 @@
-"""A Python implementation of Kafka 3.9's controller in ZooKeeper mode. docs/1-manual/3-controller.md walks through it.
+"""A Python implementation of Kafka 3.9's controller in ZooKeeper mode. docs/3-reference/controller.md walks through it.
 
 controller      one node's controller: its session, its term and its event loop
 candidacy       creating and deleting /controller

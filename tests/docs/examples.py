@@ -10,7 +10,7 @@ PLUGINS = [
     ROOT / "docs/3-reference/plugin-checks.md",
     ROOT / "docs/2-other-uses/extending.md",
 ]
-GETTING_STARTED = ROOT / "docs/1-manual/1-getting-started.md"
+GETTING_STARTED = ROOT / "docs/1-manual/4-getting-started.md"
 WALK_THROUGHS = [
     GETTING_STARTED,
     ROOT / "docs/1-manual/5-plugins.md",

@@ -12,7 +12,7 @@ from pytest_kcontroller.model.kafka_config import (
     LEADER_IMBALANCE_PER_BROKER_PERCENTAGE,
 )
 
-PAGE = ROOT / "docs/1-manual/3-controller.md"
+PAGE = ROOT / "docs/3-reference/controller.md"
 REBALANCE = "Preferred elections and the automatic rebalance"
 
 pytestmark = pytest.mark.kcontroller(backend="sim")

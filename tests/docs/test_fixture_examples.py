@@ -13,7 +13,7 @@ from pages import ROOT, blocks, commands
 
 from tests.tools.projects import install
 
-KAFKA_GUIDE = blocks(ROOT / "docs/1-manual/1-kafka-application.md")
+KAFKA_GUIDE = blocks(ROOT / "docs/1-manual/2-kafka-application.md")
 NEEDS_SERVER = r'\(zookeeper|backends=\["process"\]'
 WRITE = "            write_invoice(config, order)\n"
 
@@ -22,7 +22,7 @@ WRITE = "            write_invoice(config, order)\n"
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
     pages = (
-        ROOT / "docs/1-manual/4-fixtures.md",
+        ROOT / "docs/1-manual/3-fixtures.md",
         ROOT / "docs/3-reference/fixtures.md",
         ROOT / "docs/3-reference/pytest.md",
         ROOT / "docs/2-other-uses/kafka-records.md",

@@ -14,7 +14,7 @@ from tests.tools.wine import running_wine
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.simulated, pytest.mark.timeout(scaled(600))]
 
-GETTING_STARTED = ROOT / "docs/1-manual/1-getting-started.md"
+GETTING_STARTED = ROOT / "docs/1-manual/4-getting-started.md"
 
 
 @pytest.fixture(scope="module")

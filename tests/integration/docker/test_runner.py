@@ -34,7 +34,7 @@ finally:
 def project(tmp_path):
     root = tmp_path / "my $project"
     root.mkdir()
-    for block in blocks(ROOT / "docs/1-manual/1-getting-started.md"):
+    for block in blocks(ROOT / "docs/1-manual/4-getting-started.md"):
         if block.title:
             (root / block.title).write_text(block.text)
     return root

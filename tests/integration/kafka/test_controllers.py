@@ -13,7 +13,7 @@ from tests.docs.pages import ROOT, blocks
 
 pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
-STARTER = {block.title: block.text for block in blocks(ROOT / "docs/1-manual/1-getting-started.md")}
+STARTER = {block.title: block.text for block in blocks(ROOT / "docs/1-manual/4-getting-started.md")}
 ON_SIM = """
 import pytest
 from selector_inputs import run_scenario
