@@ -94,16 +94,15 @@ nav:
       - ZooKeeper code:
           - 2-other-uses/zookeeper-guide.md
           - 2-other-uses/zookeeper-reference.md
-      - Kafka applications:
-          - 2-other-uses/drills.md
-          - 2-other-uses/kafka-records.md
-          - 2-other-uses/kafka-releases.md
+      - 2-other-uses/kafka-records.md
+      - 2-other-uses/kafka-releases.md
       - Your own service:
           - 2-other-uses/service-guide.md
           - 2-other-uses/service-nodes.md
           - 2-other-uses/service-invariants.md
           - 2-other-uses/service-workloads.md
   - Reference:
+      - 3-reference/applications.md
       - 3-reference/fixtures.md
       - 3-reference/pytest.md
       - 3-reference/plugins.md

@@ -1,4 +1,4 @@
-"""Executes the examples of Getting started, three guides, and the fixture reference."""
+"""Executes the examples of Getting started, two guides, and the fixture reference."""
 
 import re
 import shlex
@@ -8,14 +8,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from examples import GETTING_STARTED, OF_TESTS, of, passed, starter_files, without_numbers, without_times
+from examples import GETTING_STARTED, OF_TESTS, of, passed, starter_files, without_times
 from pages import ROOT, blocks, commands
 
 from tests.tools.projects import install
 
-KAFKA_GUIDE = blocks(ROOT / "docs/1-manual/2-kafka-application.md")
 NEEDS_SERVER = r'\(zookeeper|backends=\["process"\]'
-WRITE = "            write_invoice(config, order)\n"
 
 
 @pytest.mark.slow
@@ -23,6 +21,7 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
     """Except those that use a real server."""
     pages = (
         ROOT / "docs/1-manual/3-fixtures.md",
+        ROOT / "docs/3-reference/applications.md",
         ROOT / "docs/3-reference/fixtures.md",
         ROOT / "docs/3-reference/pytest.md",
         ROOT / "docs/2-other-uses/kafka-records.md",
@@ -97,94 +96,6 @@ def walk_through(project: Any, page: Path) -> list[int]:
         for line in shown:
             assert line == "..." or _stable(line) in printed, f"{block.where}: {line}\n{ran.stdout}{ran.stderr}"
     return seen
-
-
-@pytest.mark.exhaustive
-@pytest.mark.jvm
-def test_the_kafka_guide_finds_the_loss_and_fixes_it(docs_project: Callable[..., Any]) -> None:
-    project = docs_project([block for block in KAFKA_GUIDE if block.title])
-    (first, *shown), (second, _) = (block.text.splitlines() for block in KAFKA_GUIDE if block.language == "console")
-
-    ran = project.pytest(*first.split()[2:])
-    printed = without_numbers(_stable(ran.stdout))
-    assert [line for line in shown if line != "..." and without_numbers(_stable(line)) not in printed] == [], ran.stdout
-
-    (project.path / "billing.py").write_text(fixed_billing())
-    passed(project.pytest(*second.split()[2:]), tests=2)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.jvm
-@pytest.mark.parametrize(
-    ("correct", "bug", "check"),
-    [("raise KafkaException(errors[0])", "print(errors[0])", "nothing-lost"), (WRITE, WRITE * 2, "no-duplicates")],
-    ids=["ignores-a-delivery-error", "bills-twice"],
-)
-def test_the_kafka_guide_finds_other_bugs(docs_project, correct, bug, check):
-    project = docs_project([block for block in KAFKA_GUIDE if block.title])
-    (project.path / "billing.py").write_text(fixed_billing().replace(correct, bug))
-    ran = project.pytest("--tb=short", "-k", "cut-off", "test_billing.py")
-    assert re.findall(r"^E .*violated: (\S+)\nE +b'first' ", ran.stdout, re.MULTILINE) == [check], ran.stdout
-    assert ran.stdout.count("\nE   violated: ") == 0, ran.stdout
-
-
-@pytest.mark.exhaustive
-@pytest.mark.jvm
-def test_the_kafka_guides_campaign_finds_the_early_commit(docs_project):
-    project = docs_project([block for block in KAFKA_GUIDE if block.title])
-    arguments = ["campaign", "run", "shipping.toml", "--backend", "kafka", "--seeds", "1"]
-    ran = project.kcontroller(*arguments)
-    assert ran.returncode == 1, ran.stdout + ran.stderr
-    assert re.search(r"lost \d+ message.*kill on workload:command-0", " ".join(ran.stdout.split())), ran.stdout
-
-    ship_before_commit(project.path / "shipping.py")
-    ran = project.kcontroller(*arguments)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
-
-
-def fixed_billing() -> str:
-    """The service of the Kafka guide, after the guide's diff."""
-    (service,) = (block.text for block in KAFKA_GUIDE if block.title == "billing.py")
-    (diff,) = (block.text.splitlines(keepends=True) for block in KAFKA_GUIDE if block.language == "diff")
-    before, after = ("".join(line[1:] for line in diff if line[0] != other) for other in "+-")
-    return service.replace(before, after)
-
-
-@pytest.mark.jvm
-def test_the_kafka_guides_test_passes_on_kafka_4_with_sasl(docs_project):
-    project = docs_project([block for block in KAFKA_GUIDE if block.title])
-    (project.path / "billing.py").write_text(fixed_billing())
-    edit(project.path / "test_billing.py", "nodes=2,", 'nodes=2, kafka_release="4.4.0", security="SASL_SSL",')
-
-    passed(project.pytest("-k", "cut-off", "test_billing.py"), tests=1)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.jvm
-def test_the_kafka_guides_campaign_holds_on_a_production_cluster(docs_project):
-    project = docs_project([block for block in KAFKA_GUIDE if block.title])
-    ship_before_commit(project.path / "shipping.py")
-    campaign = project.path / "shipping.toml"
-    edit(campaign, "nodes = 1", 'nodes = 3\nkafka_release = "4.4.0"\nsecurity = "SASL_SSL"')
-    edit(campaign, 'name = "orders"', 'name = "orders"\nreplication_factor = 3')
-    edit(campaign, "workload:command-0", "coordinator-of:shipping")
-
-    passed(project.pytest("--kc-backend=kafka", "shipping.toml"), tests=1)
-
-
-def edit(file: Path, old: str, new: str) -> None:
-    assert old in file.read_text()
-    file.write_text(file.read_text().replace(old, new))
-
-
-def ship_before_commit(program: Path) -> None:
-    *start, commit, ship = program.read_text().splitlines()
-    program.write_text("\n".join([*start, ship, commit]))
-
-
-def test_the_test_of_the_kafka_guide_is_short() -> None:
-    (test,) = (block for block in KAFKA_GUIDE if block.title == "test_billing.py")
-    assert len(test.text.splitlines()) <= 25
 
 
 def _stable(line: str) -> str:

@@ -1,4 +1,4 @@
-"""Drills: short scenarios that any Kafka application must survive (docs/2-other-uses/drills.md).
+"""Drills: short scenarios that any Kafka application must survive (docs/3-reference/applications.md).
 
 A campaign with `[drills]` describes only the application. Merged with one drill's file, it is an ordinary campaign.
 drill_tables.py, beside this package, declares the tables `[drills]` and `[drill]`.

@@ -1,4 +1,4 @@
-"""Validates the entries of a `command` workload's key `expect` (docs/2-other-uses/service-workloads.md)."""
+"""Validates the entries of a `command` workload's key `expect` (docs/3-reference/applications.md)."""
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence

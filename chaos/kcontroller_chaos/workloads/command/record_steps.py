@@ -1,4 +1,4 @@
-"""Validates the `produce`, `consume` and `expect` steps of a Kafka client (docs/2-other-uses/service-workloads.md)."""
+"""Validates the `produce`, `consume` and `expect` steps of a Kafka client (docs/3-reference/applications.md)."""
 
 import base64
 from collections.abc import Callable, Collection, Mapping

@@ -1,4 +1,4 @@
-"""The consumer of docs/1-manual/2-kafka-application.md. With the flag `fixed`, it has the guide's correction."""
+"""The consumer of the manual of release 2.1.0. With the flag `fixed`, it has the guide's correction."""
 
 import json
 import sys

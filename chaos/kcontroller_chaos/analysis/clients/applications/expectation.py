@@ -1,6 +1,6 @@
 """One entry of a `command` workload's `expect`: which messages must arrive in a topic.
 
-See docs/2-other-uses/service-workloads.md.
+See docs/3-reference/applications.md.
 """
 
 import json

@@ -5,7 +5,7 @@ partition stalls if it has a due record and no progress for the consumer's patie
 fault, and at a restarted consumer's first fetch. It rests while the consumer works off a backlog in any partition, or
 the run cannot read its topics.
 
-See docs/2-other-uses/service-workloads.md (Progress).
+See docs/3-reference/applications.md (Progress).
 """
 
 from collections import defaultdict

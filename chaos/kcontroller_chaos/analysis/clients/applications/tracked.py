@@ -1,6 +1,6 @@
 """Finds and explains what is wrong with the messages of a topic that a test tracks or a campaign expects.
 
-See docs/2-other-uses/kafka-records.md (Check records).
+See docs/3-reference/applications.md (Check records).
 """
 
 from collections import defaultdict
