@@ -28,7 +28,6 @@ from pytest_kcontroller.wire.generate.schema import load_schemas
 from pytest_kcontroller.wire.messages import APIS, ApiKey
 from tests.tools import (
     campaign_reference,
-    controller_tables,
     event_types,
     fault_table,
     fidelity_tables,
@@ -126,7 +125,6 @@ FILES = (
     Generated("docs/2-other-uses/service-nodes.md", campaign_reference.placeholders_table, part="placeholders"),
     Generated("docs/2-other-uses/kafka-releases.md", broker.defaults_table, part="kafka-defaults"),
     Generated("docs/3-reference/nodes.md", kafka_config.docs_table, part="kafka-settings"),
-    Generated("docs/3-reference/nodes.md", controller_tables.selectors_table, part="stock-selectors"),
     *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
     Generated("docs/4-internals/protocols.md", _served_versions, part="versions"),
     Generated("docs/2-other-uses/kafka-releases.md", releases.docs_table, part="releases"),

@@ -20,9 +20,12 @@ PARTS: Mapping[str, Callable[[], str]] = {
     "history-kinds": history_tables.docs_tables,
     "invariants": reference_tables.invariant_rules,
     "operations": partial(reference_tables.format_of, "kcontroller_chaos.history.operations"),
+    "pytest-options": reference_tables.pytest_options,
     "recordings": partial(reference_tables.format_of, "kcontroller_chaos.conformance.recordings"),
     "run-keys": partial(reference_tables.format_of, "kcontroller_chaos.history.rundir"),
     "seams": reference_tables.seams_table,
+    "shared-options": reference_tables.shared_options_table,
+    "stock-selectors": controller_tables.selectors_table,
     "transactions": partial(reference_tables.format_of, "kcontroller_chaos.history.transactions"),
 }
 PLACE = re.compile(r"<!-- site only: (\S+) -->")

@@ -27,13 +27,15 @@ def names(parser: argparse.ArgumentParser) -> Iterator[str]:
 COMMANDS = sorted(names(cli._parser(cli._commands())))
 
 
-def test_sections_match_the_commands() -> None:
-    assert sorted(re.findall(r"^## `(.+)`$", PAGE, re.MULTILINE)) == COMMANDS
+def test_each_section_is_about_a_command() -> None:
+    assert set(re.findall(r"^## `(.+)`$", PAGE, re.MULTILINE)) <= set(COMMANDS)
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_a_section_has_an_example(name: str) -> None:
-    section = PAGE.partition(f"## `{name}`\n")[2].partition("\n## ")[0]
+def test_a_command_has_an_example(name: str) -> None:
+    """It is in the command's section, or else in the list of the commands without one."""
+    title = f"## `{name}`\n" if f"## `{name}`\n" in PAGE else "## Commands that need no further rules\n"
+    section = PAGE.partition(title)[2].partition("\n## ")[0]
     assert re.search(rf"^    kcontroller {name}( |$)", section, re.MULTILINE)
 
 
