@@ -38,7 +38,6 @@ ONLY_PARSED = {
     r"^(pack|replay|shrink) runs": "it needs earlier runs",
     r"^hunt |^plugins check |--shard ": "it tries hundreds of seeds or inputs",
     r"^(campaign run|replay) (?!.*--backend sim)": "it takes real time on real processes",
-    r"^compare demote.toml ": "it needs the page's plugin, so the page's test runs it",
     r"^rebalance layout.txt --plugin ": "it needs the reader's plugin and cluster",
     r"^conform --jars ": "it needs the reader's jars",
     r"^compare builtin:all-replicas-dead --b ": "the guide's next command runs the same campaign and setting",

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from examples import GETTING_STARTED, OF_TESTS, of, passed, starter_files, without_times
-from pages import ROOT, blocks, commands
+from pages import ROOT, blocks
 
 from tests.tools.projects import install
 
@@ -61,9 +61,6 @@ def test_getting_started_and_the_campaign_guide_print_what_they_show(docs_projec
     project.path /= "project"  # only its parent is on PYTHONPATH
     project.path.mkdir()
     assert walk_through(project, GETTING_STARTED) == [0, 0, 0, 0]
-    (compare,) = (command for command in commands("kcontroller", GETTING_STARTED) if "compare" in command.words)
-    ran = project.kcontroller(*compare.words[1 : compare.words.index("--seeds")], "--seeds", "1")
-    assert "1 of 1 pair compared" in ran.stdout, ran.stdout + ran.stderr
     assert walk_through(project, ROOT / "docs/1-manual/6-campaigns.md") == [1, 0, 0]
     assert walk_through(project, ROOT / "docs/1-manual/7-ci.md") == [0]
 

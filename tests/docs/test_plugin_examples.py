@@ -2,7 +2,6 @@
 
 import re
 import shlex
-import textwrap
 from collections.abc import Callable
 from itertools import groupby
 from typing import Any
@@ -62,43 +61,38 @@ def without_figures(text: str) -> str:
     return " ".join(re.sub(r"\d[\d.]*", "N", text).split())
 
 
+@pytest.fixture
+def starter(docs_project: Callable[..., Any]) -> Any:
+    """The installed project of Getting started."""
+    project = docs_project(starter_files("demote.py", "demote.toml", "pyproject.toml"), "project")
+    install(project.path, project.path)
+    return project
+
+
+@pytest.mark.slow
+@pytest.mark.simulated
+def test_the_check_finds_the_bug_in_the_guides_selector(starter: Any) -> None:
+    diff, check, *_ = blocks(GUIDE)
+    right, wrong = (line[1:] for line in diff.text.splitlines())
+    selector = starter.path / "demote.py"
+    selector.write_text(selector.read_text().replace(right, wrong))
+
+    run_as_shown(starter, check, 1)
+
+
 @pytest.mark.exhaustive
 @pytest.mark.simulated
-def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callable[..., Any]) -> None:
-    new, generated, failing, fixed, campaign, comparison, *_ = [
-        block for block in blocks(GUIDE) if block.language == "console"
-    ]
-    rule, fix, *_ = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
-    project = docs_project([])
-    site = project.path  # on PYTHONPATH
-    run_as_shown(project, new)
-    project.path /= "fewest-leaders"
-    run_as_shown(project, generated)
+def test_the_guide_hunts_with_the_selector_and_compares_it(starter: Any) -> None:
+    (hunt,) = (command for command in commands("kcontroller", GUIDE) if "hunt" in command.words)
+    ran = starter.kcontroller(*hunt.words[1:], "--max-runs", "2")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
 
-    selector = project.path / "fewest_leaders_selector.py"
-    own_rule = textwrap.indent(rule.text, "    ")
-    selector.write_text(re.sub(r"(?s)    def kcontroller_check.*?\n(?=\n\n@)", own_rule, selector.read_text()))
-    assert own_rule in selector.read_text()
-    run_as_shown(project, failing, 1)
-    selector.write_text(re.sub(r"return .*# your rule goes here\n", fix.text, selector.read_text()))
-    run_as_shown(project, fixed)
-
-    install(project.path, site)
-    run_as_shown(project, campaign)
+    _diff, _check, comparison, *_ = blocks(GUIDE)
     command, *shown = comparison.text.splitlines()
-    ran = project.kcontroller(*command.split()[2:])
+    ran = starter.kcontroller(*shlex.split(command)[2:])
     assert ran.returncode == 0, ran.stdout + ran.stderr
     printed = without_figures(ran.stdout)
     assert [line for line in shown if line != "..." and without_figures(line) not in printed] == [], ran.stdout
-    searches = [
-        command.words[1:]
-        for command in commands("kcontroller", GUIDE)
-        if "fewest-leaders" in command.text
-        and command.words[1:3] in (["hunt", "builtin:explore"], ["plugins", "check"])
-    ]
-    for words, limit in zip(searches, ((), ("--max-runs", "2")), strict=True):
-        ran = project.kcontroller(*words, *limit)
-        assert ran.returncode == 0, ran.stdout + ran.stderr
 
 
 @pytest.mark.slow

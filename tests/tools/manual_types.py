@@ -19,7 +19,7 @@ SETTINGS = {"pythonVersion": "3.15", "useLibraryCodeForTypes": False, "reportMis
 """Packages without type information, such as kazoo, have the type `Any`."""
 UNPINNED = ("confluent_kafka", "kafka")
 """These clients also have the type `Any`, so that a new release of one cannot fail the check."""
-EDITS = ("docs/1-manual/5-plugins.md", "docs/2-other-uses/service-guide.md")
+EDITS = ("docs/2-other-uses/service-guide.md",)
 """On these pages, a block without a new title is a fragment that changes an earlier file."""
 RELAXED = {
     "docs/2-other-uses/hunting.md": (

@@ -6,14 +6,12 @@ Look at each picture afterwards, and compare it with its caption.
 """
 
 import os
-import re
 import shutil
 import subprocess
 import sys
 import tempfile
 from contextlib import chdir
 from pathlib import Path
-from textwrap import indent
 
 from tests.docs.pages import PAGES, ROOT, blocks, commands
 from tests.tools import leaders_plot
@@ -59,22 +57,20 @@ def take_demo(picture):
         take_screenshot(picture, down_to="details .legend")
 
 
+def copy_demo():
+    for name in ("demote.py", "demote.toml"):
+        shutil.copy(ROOT / "docs/examples/demote" / name, name)
+
+
 def take_comparison(picture):
-    page = page_with(picture)
-    kcontroller(*first_command(page, "plugins"))
-    rule, rank, *_ = [block.text for block in blocks(page) if block.language == "python" and not block.title]
-    with chdir("fewest-leaders"):
-        selector = Path("fewest_leaders_selector.py")
-        text = re.sub(r"(?s)    def kcontroller_check.*?\n(?=\n\n@)", indent(rule, "    "), selector.read_text())
-        selector.write_text(re.sub(r"return .*# your rule goes here\n", rank, text))
-        kcontroller(*first_command(page, "compare"), "--plugin", selector.stem, "--out", "comparison")
-        kcontroller("report", "comparison", "-o", "report")
-        take_screenshot(picture, down_to=".pairs")
+    copy_demo()
+    kcontroller(*first_command(page_with(picture), "compare"), "--plugin", "demote", "--out", "comparison")
+    kcontroller("report", "comparison", "-o", "report")
+    take_screenshot(picture, down_to=".pairs")
 
 
 def take_failing_night(picture):
-    for name in ("demote.py", "demote.toml"):
-        shutil.copy(ROOT / "docs/examples/demote" / name, name)
+    copy_demo()
     git("init", "--initial-branch", "main")
     git("add", ".")
     git("commit", "--message", "Add the selector")
