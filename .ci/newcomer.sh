@@ -61,15 +61,15 @@ set_up_newcomer() {
   install_newcomer_python
 }
 
-# The demo and then the README's first bug, which the check must find.
+# The demo and then the README's selector, which must pass its check.
 demo_as_newcomer() {
   local check output project=$newcomer/home/selector
   as_newcomer make demo || return
   as_newcomer mkdir "$project"
-  awk '/^```$/ && inside { exit } inside; /^```python/ { inside = 1 }' README.md >"$project/conftest.py"
-  read -ra check < <(sed -n 's/^\$ \(kcontroller plugins check .*\)/\1/p' README.md)
+  awk '/^```$/ && inside { exit } inside; /^```python title="conftest.py"/ { inside = 1 }' README.md >"$project/conftest.py"
+  read -ra check < <(sed -n 's/^    \(kcontroller plugins check .*\)/\1/p' README.md)
   output=$(as_newcomer env --chdir "$project" "$newcomer/home/source archive/.venv/bin/${check[0]}" "${check[@]:1}" 2>&1) || true
-  if grep -q '^safety: leader 1 is not in the ISR' <<<"$output"; then return 0; fi
+  if grep -q '^0 of [0-9]* rules failed on ' <<<"$output"; then return 0; fi
   echo "$output"
   return 1
 }

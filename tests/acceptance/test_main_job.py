@@ -30,7 +30,7 @@ def run(project):
 
 
 def test_the_readmes_selector_decides_in_a_failover_on_a_real_zookeeper(tmp_path):
-    _buggy, _check, *files, console = blocks(ROOT / "README.md")
+    _service, _drill, *files, console = blocks(ROOT / "README.md")
     for file in files:
         (tmp_path / file.title).write_text(file.text)
     ran = run_pytest("test_failover.py", "--kc-backend=process", cwd=tmp_path)

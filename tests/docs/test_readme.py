@@ -1,4 +1,4 @@
-"""The README's bug is caught as shown, and its comparison with Kafka has the figures of the tests."""
+"""The README's selector passes its check, and its comparison with Kafka has the figures of the tests."""
 
 import os
 import re
@@ -7,10 +7,24 @@ import pytest
 
 from kcontroller_chaos.conformance.recordings import builtin_recordings
 from kcontroller_chaos.mutants import kcontroller_mutants
-from tests.docs.pages import ROOT, blocks
+from tests.docs.pages import ROOT, blocks, commands
 from tests.fidelity.evaluation import why_not_run
 from tests.fidelity.vectors import shared
 from tests.tools.programs import run_kcontroller
+
+IGNORES_THE_ISR = """
+from pytest_kcontroller.model.election import LeaderChoice
+
+
+class HighestId:
+    name = "highest-id"
+
+    def select(self, partition, reason):
+        live = [broker for broker in partition.assignment.replicas if partition.brokers.live(broker)]
+        isr = tuple(broker for broker in partition.isr if broker in live)
+        return LeaderChoice(max(live), isr) if live else None
+"""
+"""Replaces the README's class."""
 
 
 def text_of(page: str) -> str:
@@ -20,15 +34,20 @@ def text_of(page: str) -> str:
 
 @pytest.mark.slow
 @pytest.mark.simulated
-def test_the_check_finds_the_readmes_bug(tmp_path):
-    selector, console, *_ = blocks(ROOT / "README.md")
-    (tmp_path / selector.title).write_text(selector.text)
-    command, *shown = console.text.splitlines()
+@pytest.mark.parametrize(
+    ("selector", "status", "line"),
+    [("", 0, r"0 of \d+ rules failed"), (IGNORES_THE_ISR, 1, "safety: leader 1 is not in the ISR")],
+    ids=["as shown", "with a bug"],
+)
+def test_the_check_accepts_the_readmes_selector_only_without_a_bug(tmp_path, selector, status, line):
+    (conftest,) = (block for block in blocks(ROOT / "README.md") if block.title == "conftest.py")
+    (check,) = (command for command in commands("kcontroller", ROOT / "README.md") if "check" in command.words)
+    (tmp_path / conftest.title).write_text(conftest.text + selector)
 
-    ran = run_kcontroller(*command.split()[2:], cwd=tmp_path)
+    ran = run_kcontroller(*check.words[1:], cwd=tmp_path)
 
-    assert ran.returncode == 1, ran.stdout + ran.stderr
-    assert [line for line in shown if line != "..." and line not in ran.stdout.splitlines()] == []
+    assert ran.returncode == status, ran.stdout + ran.stderr
+    assert re.search(f"(?m)^{line}", ran.stdout), ran.stdout
 
 
 @pytest.mark.slow
