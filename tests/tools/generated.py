@@ -19,13 +19,10 @@ from functools import partial
 from pathlib import Path
 
 from kcontroller_chaos.catalogue import load_catalogue
-from pytest_kcontroller.broker.clients import CONTROLLER_ONLY_APIS
-from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.infra.kafka import broker, releases
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.wire.generate.modules import modules
 from pytest_kcontroller.wire.generate.schema import load_schemas
-from pytest_kcontroller.wire.messages import APIS, ApiKey
 from tests.tools import (
     campaign_reference,
     event_types,
@@ -100,19 +97,6 @@ def _campaign_schema() -> str:
     return _json(campaign_reference.json_schema(load_catalogue(installed=False)))
 
 
-def _served_versions() -> str:
-    """What a node serves, as ApiVersions says it."""
-    lines = ["| Request | Key | Versions | Served by |", "|---|---|---|---|"]
-    for key, api in sorted(APIS.items()):
-        if key in (ApiKey.OFFSET_FETCH, ApiKey.LIST_GROUPS):  # only sent, to Kafka's brokers
-            continue
-        oldest = max(api.min_version, MIN_VERSIONS.get(key, 0))
-        versions = str(oldest) if oldest == api.max_version else f"{oldest} to {api.max_version}"
-        by = "controller" if key in CONTROLLER_ONLY_APIS else "every node"
-        lines.append(f"| {api.request.__name__.removesuffix('Request')} | {key} | {versions} | {by} |")
-    return "\n".join(lines) + "\n"
-
-
 FILES = (
     Generated("chaos/kcontroller_chaos/history/typed.pyi", event_types.stub),
     Generated("chaos/kcontroller_chaos/campaign/campaign.schema.json", _campaign_schema),
@@ -126,7 +110,6 @@ FILES = (
     Generated("docs/2-other-uses/kafka-releases.md", broker.defaults_table, part="kafka-defaults"),
     Generated("docs/3-reference/nodes.md", kafka_config.docs_table, part="kafka-settings"),
     *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
-    Generated("docs/4-internals/protocols.md", _served_versions, part="versions"),
     Generated("docs/2-other-uses/kafka-releases.md", releases.docs_table, part="releases"),
     Generated("docs/images/partition-states.svg", state_diagrams.partition_machine),
     Generated("docs/images/replica-states.svg", state_diagrams.replica_machine),

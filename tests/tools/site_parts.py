@@ -24,9 +24,11 @@ PARTS: Mapping[str, Callable[[], str]] = {
     "recordings": partial(reference_tables.format_of, "kcontroller_chaos.conformance.recordings"),
     "run-keys": partial(reference_tables.format_of, "kcontroller_chaos.history.rundir"),
     "seams": reference_tables.seams_table,
+    "served-versions": reference_tables.served_versions,
     "shared-options": reference_tables.shared_options_table,
     "stock-selectors": controller_tables.selectors_table,
     "transactions": partial(reference_tables.format_of, "kcontroller_chaos.history.transactions"),
+    "view-file": partial(reference_tables.format_of, "pytest_kcontroller.cli.catalogues.view_file"),
 }
 PLACE = re.compile(r"<!-- site only: (\S+) -->")
 
