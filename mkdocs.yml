@@ -73,11 +73,10 @@ validation:
 nav:
   - Contents: README.md
   - Manual:
-      - Getting started: 1-manual/1-getting-started.md
-      - Test a Kafka application: 1-manual/1-kafka-application.md
-      - Install: 1-manual/2-install.md
-      - The controller: 1-manual/3-controller.md
-      - Add fixtures to a suite: 1-manual/4-fixtures.md
+      - Install: 1-manual/1-install.md
+      - Test a Kafka application: 1-manual/2-kafka-application.md
+      - Add fixtures to a suite: 1-manual/3-fixtures.md
+      - Getting started with a selector: 1-manual/4-getting-started.md
       - Write a plugin: 1-manual/5-plugins.md
       - Write a campaign: 1-manual/6-campaigns.md
       - Run campaigns in CI: 1-manual/7-ci.md
@@ -95,16 +94,15 @@ nav:
       - ZooKeeper code:
           - 2-other-uses/zookeeper-guide.md
           - 2-other-uses/zookeeper-reference.md
-      - Kafka applications:
-          - 2-other-uses/drills.md
-          - 2-other-uses/kafka-records.md
-          - 2-other-uses/kafka-releases.md
+      - 2-other-uses/kafka-records.md
+      - 2-other-uses/kafka-releases.md
       - Your own service:
           - 2-other-uses/service-guide.md
           - 2-other-uses/service-nodes.md
           - 2-other-uses/service-invariants.md
           - 2-other-uses/service-workloads.md
   - Reference:
+      - 3-reference/applications.md
       - 3-reference/fixtures.md
       - 3-reference/pytest.md
       - 3-reference/plugins.md
@@ -117,13 +115,14 @@ nav:
       - 3-reference/cli.md
       - 3-reference/environment.md
       - 3-reference/toxiproxy.md
+      - 3-reference/controller.md
       - 3-reference/nodes.md
       - 3-reference/kafka-names.md
       - 3-reference/performance.md
       - 3-reference/glossary.md
       - 3-reference/compatibility.md
       - Changelog: 3-reference/changelog.md
-      - 3-reference/earlier-upgrades.md
+      - Earlier upgrades: 3-reference/upgrading.md
   - Internals:
       - 4-internals/verdicts.md
       - 4-internals/invariants.md
@@ -148,5 +147,5 @@ nav:
   - Development:
       - Architecture: development/architecture.md
       - Contributing: development/contributing.md
-      - development/adding.md
-      - development/maintaining.md
+      - Add a built-in feature: development/adding.md
+      - Maintain the project: development/maintaining.md
