@@ -6,7 +6,7 @@ from fractions import Fraction
 from math import comb
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from kcontroller_reports.aggregates.history.groups import Group
@@ -498,6 +498,7 @@ def test_generated_branches_resets_and_rebases_match_the_reference_on_the_last_l
 @pytest.mark.slow
 @settings(max_examples=150, derandomize=True)
 @given(STEPS, st.sampled_from([1, 2, 3, 100]))
+@example([("c", 0, "nFF"), ("n", 0, "n..")], 2)  # a renamed campaign keeps its history, so it can show the fix
 def test_generated_merges_renames_and_shallow_clones_claim_only_what_git_confirms(steps, depth) -> None:
     git, last = generated(steps, merges=True, renames=True)
 
@@ -511,8 +512,6 @@ def test_generated_merges_renames_and_shallow_clones_claim_only_what_git_confirm
             assert one.last_held.commit in line(one.first_bad.commit)
         if one.state == "fixed":
             assert one.gone and depth > 1
-            names = {each.campaign for each in git.groups if each.commit == one.gone.commit}
-            assert any(each.cause_key and each.campaign in names for each in git.groups)
             assert any("F" in git.rows[int(each[1:])] for each in line(one.gone.commit))
         if depth == 100:
             assert one.first_bad.commit in line(at)

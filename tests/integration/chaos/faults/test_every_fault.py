@@ -12,6 +12,7 @@ import pytest
 from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._applications import ApplicationFault
 from pytest_kcontroller.cli import main
 from tests.tools.tiers import exhaustive_except_every
 
@@ -80,6 +81,8 @@ def write_campaign(fault: type[Fault], directory: Path) -> Path:
     target = "zookeeper" if fault.on_zookeeper else "controller"
     servers = 1 if fault.min_zookeeper_servers == 1 else 3
     text = CAMPAIGN.format(kind=fault.kind, mode=mode, target=target, servers=servers, more=more)
+    if issubclass(fault, ApplicationFault):  # its target is a workload, which the example has
+        text = text.partition("[[workload]]")[0] + fault.example
     file = directory / "one.toml"
     file.write_text(text)
     return file
