@@ -20,10 +20,11 @@ def mask_secrets_of(commands: Iterable[Sequence[str]], env: Mapping[str, str], e
         if is_secret(name, value):
             add_secret(expand(value), is_guessed=True)
     mask_references("\n".join(written))
+    _mask_inherited_secrets()
 
 
-def mask_inherited_secrets() -> None:
-    """CI passes secrets in the environment, and a report shows the end of an application's output."""
+def _mask_inherited_secrets() -> None:
+    """CI passes secrets in the environment, and uploads the programs' logs."""
     for name, value in os.environ.items():
         if is_secret(name, value) and not os.path.isabs(value):  # noqa: PTH117 - such as the path of a key file
             hide_secrets(value, _add)

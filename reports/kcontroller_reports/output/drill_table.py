@@ -47,8 +47,8 @@ def drill_table(lines: Sequence[DrillLine]) -> Table:
             "time to recover", lambda line: recovery_cell(line.figures.recovery_s, line.figures.unrecovered), "number"
         ),
         shown("greatest lag", lambda line: count(line.figures.lag), "number"),
-        shown("lost messages", _lost, "number"),
-        shown("repeated records", lambda line: count(line.figures.repeated), "number"),
+        shown("lost", _lost, "number"),
+        shown("repeated", lambda line: count(line.figures.repeated), "number"),
         shown("fails since", lambda line: line.since, "labelled"),
     ]
     ordered = sorted(lines, key=lambda line: (not line.warns, line.verdict.style != "violated"))
@@ -75,5 +75,5 @@ def _since(row: CampaignRow, history: History) -> Cell:
     origin = min(origins, key=lambda origin: (origin.first_day, origin.last_held is not None))
     first = origin.first_bad
     assert first is not None
-    text = f"commit {first.commit[:10]} ({first.day})" if first.commit else first.day
+    text = f"commit {first.commit[:10]}" if first.commit else first.day
     return Cell(text if origin.last_held else f"{text} or earlier", href=first.url)

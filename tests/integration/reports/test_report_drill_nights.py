@@ -100,12 +100,12 @@ def test_drills_are_one_table_with_their_figures_and_the_first_bad_commit(report
         "verdict": "violated",
         "time to recover": "did not recover",
         "greatest lag": "28",
-        "lost messages": "",
-        "repeated records": "0",
-        "fails since": f"commit {BAD[:10]} (2026-03-02)",
+        "lost": "",
+        "repeated": "0",
+        "fails since": f"commit {BAD[:10]}",
     }
     assert set(drills["drawn-6"].values()) == {"drawn-6", "not applicable", ""}
-    assert drills["kills"]["lost messages"] == "2"
+    assert drills["kills"]["lost"] == "2"
     assert rows_of(report.overview.campaigns.table).keys() == {"lossy", "skips"}
     for text in (overview_text(report.overview), report.page.with_name("report.md").read_text()):
         assert re.search(r"cut\W+violated\W+did not recover", text)

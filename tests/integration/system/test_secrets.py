@@ -31,7 +31,7 @@ json.dump(given, open("../given.json", "w"))
 zk = KazooClient(sys.argv[1])
 zk.start()
 zk.create("/member-", json.dumps(given).encode(), ephemeral=True, sequence=True)
-print(*given, file=sys.stderr)
+print(*given, os.environ["API_TOKEN"], file=sys.stderr)
 print(*given)
 print(json.dumps({"given": given}))
 time.sleep(600)
@@ -98,6 +98,7 @@ def project(tmp_path, monkeypatch):
         (folder / name).write_text(text)
     monkeypatch.chdir(folder)
     monkeypatch.setenv("S", SECRET)
+    monkeypatch.setenv("API_TOKEN", f"{MARK}-inherited")
     return folder
 
 

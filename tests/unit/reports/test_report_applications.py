@@ -23,7 +23,7 @@ from kcontroller_reports.output.page import page_html
 from kcontroller_reports.output.run_tables import span_tables
 from kcontroller_reports.output.timelines import Application, read_timeline
 from pytest_kcontroller.cluster.nodes.program.output import tail
-from pytest_kcontroller.cluster.program.masked_values import mask_inherited_secrets
+from pytest_kcontroller.cluster.program.masked_values import mask_secrets_of
 from pytest_kcontroller.masking import forget_secrets
 from tests.tools.recorded_runs import unpack
 from tests.tools.summaries import FAILURE, RUN, summary
@@ -239,7 +239,7 @@ def test_the_end_of_a_log_has_no_colours_and_no_inherited_secret(tmp_path, monke
     monkeypatch.setenv("TOKEN_FILE", "/etc/billing/key")
     log = tmp_path / "app.log"
     log.write_text("\x1b[32mINFO\x1b[0m token inherited-ocelot from /etc/billing/key\n")
-    mask_inherited_secrets()
+    mask_secrets_of([], {}, str)
     try:
         assert tail(log) == ["INFO token **************** from /etc/billing/key"]
     finally:
