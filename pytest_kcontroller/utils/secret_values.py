@@ -10,7 +10,7 @@ HIDDEN = "..."
 
 _WORD = r"(?:pass(?:w(?:or)?d|phrase)|requirepass|secret|token|credentials?|(?:access|api|private|secret)[-._]?key)"
 """Extends the default of Spark's `spark.redaction.regex`."""
-_ENDING = r"(?:[-._](?:pass|pwd)|_auth)"
+_ENDING = r"(?:[-._](?:pass|pwd?)|_auth)"
 _KEY = rf"(?:{_WORD}|{_ENDING})"
 _VARIABLE = re.compile(rf"(?i){_WORD}|{_ENDING}$")
 _OPTION = re.compile(rf"(?i:(?!--no-)-[\w.-]*{_KEY})")

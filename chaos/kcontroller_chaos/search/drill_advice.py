@@ -36,4 +36,4 @@ def _accepting(run: RunSummary, drill: Drill) -> str:
         return "do not declare `in_order`"
     if drill.name == BASELINE:
         return ""
-    return "declare `respawn`" if has_crashed else f"declare `skip` for {drill.name}"
+    return "declare `respawn`" if has_crashed else f"declare `skip` for {drill.name}, but only if it is intended"

@@ -45,7 +45,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--rate", type=float, default=2, metavar="N", help="inputs per second and partition (default: %(default)s)")
     text = "the topic that gets each input's number; repeat it for topics that may get it instead, such as dead letters"
     add("--output", action="append", default=[], metavar="TOPIC", help=text)
-    add("--sink", metavar="COMMAND", help="instead of --output, a command that prints the numbers in its database")
+    add(
+        "--sink",
+        metavar="COMMAND",
+        help="instead of --output, a command that prints the numbers in its database; no shell runs it",
+    )
     add("--env", action="append", default=[], metavar="NAME=VALUE", help="an environment variable; may be repeated")
     text = "a file that is copied to {dir}, with its placeholders replaced; may be repeated"
     add("--template", action="append", default=[], metavar="FILE", help=text)
@@ -184,8 +188,6 @@ def _command_line(words: list[str]) -> str:
     if program.endswith(".toml"):
         hint = f"run it with `kcontroller campaign run {shell.quote(program)}`"
         raise UsageError(f"{program} is not a program", hint=hint)
-    if re.match(r"\w+=", program):
-        raise UsageError("the command starts with a variable, but no shell runs it", hint="pass that with --env")
     if " " in program and not Path(program).exists():
         raise UsageError("the command is one word with spaces", hint="remove the quotes around it")
     return " ".join(word if _PLAIN.fullmatch(word) else shlex.quote(word) for word in words)
@@ -208,7 +210,9 @@ def _save(spec: RunSpec, file: Path) -> int:
         raise UsageError(what, where=str(file), hint="choose a new file in a directory that exists") from None
     print(f"wrote {file}; run it with `kcontroller campaign run {shell.quote(str(file))}`, or with pytest")
     if secrets:
-        print(f"the file has no secret; to run it, set {', '.join(secrets)}")
+        print(
+            f"it names a variable in place of each value that looks like a secret; to run it, set {', '.join(secrets)}"
+        )
     return ExitCode.OK
 
 
@@ -218,6 +222,7 @@ def _run(spec: RunSpec, runs: Sequence[RunSpec], args: argparse.Namespace) -> in
         lambda _: LocalExecutor(min(len(runs), args.jobs or default_jobs())),
         fail_fast=args.fail_fast,
         verbose=args.verbose,
+        has_secrets=bool(split_secrets(spec.campaign)[1]),
         left_out={} if args.only else Drills(spec.load_campaign()).left_out,
     )
     return run_documented("drill", args.json, batch.execute, batch.document)

@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.applications.consumer_verdicts import BEGAN_LATE
 from kcontroller_chaos.campaign.drill_tables import BASELINE, NOT_APPLICABLE, SEPARATOR
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search import RunSpec, RunSummary, describe
@@ -37,6 +38,8 @@ class DrillBatch(Batch):
 
     left_out: Mapping[str, str] = field(default_factory=dict)
     """The drills that were not planned, each with its reason."""
+    has_secrets: bool = False
+    """Whether only the command line has a secret of the campaign, so that a replay would lack it."""
 
     def _until_stopped(self) -> Iterator[RunSpec]:
         for spec in Batch._until_stopped(self):
@@ -62,7 +65,16 @@ class DrillBatch(Batch):
         )
         remarks = "" if run.exit_code else printable(run.why_not_applied) or ", ".join(_figures(run))
         line = f"{self._label(run.spec):<{_NAME_WIDTH}} {verdict}{remarks and f': {remarks}'}"
-        screen.print(line, map(printable_lines, _explanation(run)) if run.exit_code else ())
+        screen.print(line, map(printable_lines, self._explanation(run)) if run.exit_code else ())
+
+    def _explanation(self, run: RunSummary) -> Iterator[str]:
+        violations = [entry["seen"] for entry in run.invariants if entry["verdict"] == Outcome.VIOLATED]
+        yield from violations or [run.error or describe.failure_cause(run)]
+        yield from advice_lines(run)
+        if self.has_secrets:
+            yield f"its files are in {run.directory}; to repeat it, run this command with --only {_name(run.spec)}"
+        else:
+            yield f"to repeat it: {describe.replay_command(run)}"
 
     def _label(self, spec: RunSpec) -> str:
         """Several files, or several seeds, need more than the drill's name."""
@@ -71,7 +83,8 @@ class DrillBatch(Batch):
 
     def _print_totals(self, screen: Screen) -> None:
         if self.stopped:
-            screen.print(f"stopped after {len(self.runs)} of {pluralize(len(self.specs), 'drill')}: {self.stopped}")
+            total = pluralize(len(self.specs) + len(self.left_out), "drill")
+            screen.print(f"stopped after {len(self.runs)} of {total}: {self.stopped}")
         counts = describe.verdict_counts(self.runs)
         for name, reason in {} if self.stopped else self.left_out.items():
             screen.print(f"{name:<{_NAME_WIDTH}} {NOT_APPLICABLE}: {reason}")
@@ -81,6 +94,10 @@ class DrillBatch(Batch):
             screen.print(f"{pluralize(sum(counts.values()), 'drill')}: {totals}, in {duration(self._elapsed_s())}")
         if any(run.verdict == Outcome.HELD and not _checks_loss(run) for run in self.runs):
             screen.print("loss was not checked: nothing says which records the application owes, such as an input")
+        if any(map(_began_late, self.runs)):
+            screen.print(
+                "the application starts at the latest offset, so the inputs before its first fetch were not checked"
+            )
         append_step_summary(self.runs, len(self.specs))
 
     def document(self) -> dict[str, Any]:
@@ -102,11 +119,8 @@ def _figures(run: RunSummary) -> Iterator[str]:
             yield f"{count:,} {label}"
 
 
-def _explanation(run: RunSummary) -> Iterator[str]:
-    violations = [entry["seen"] for entry in run.invariants if entry["verdict"] == Outcome.VIOLATED]
-    yield from violations or [run.error or describe.failure_cause(run)]
-    yield from advice_lines(run)
-    yield f"to repeat it: {describe.replay_command(run)}"
+def _began_late(run: RunSummary) -> bool:
+    return any(note.endswith(BEGAN_LATE) for entry in run.invariants for note in entry.get("unchecked", ()))
 
 
 def _checks_loss(run: RunSummary) -> bool:

@@ -136,6 +136,40 @@ def test_a_service_that_never_connects_stops_the_command_at_the_baseline(folder)
 
 
 @pytest.mark.exhaustive
+def test_a_wrong_input_topic_is_named_although_the_sink_has_older_rows(folder):
+    options = ("--input", "order", "--sink", "echo 123456789", "--ready-s", "5", "--env", "DB_PASSWORD=open-sesame")
+    done = run_kcontroller("drill", *options, *OPTIONS[-2:], *COMMAND, cwd=folder, timeout=scaled(200))
+    assert done.returncode == 4, done.stdout
+    assert "check its Kafka address and its topic" in done.stdout
+    assert "run this command with --only baseline" in done.stdout  # a replay would lack the secret
+
+
+@pytest.mark.exhaustive
+def test_the_inputs_before_a_start_at_latest_are_said_to_be_unchecked(folder):
+    service = folder / "billing.py"
+    service.write_text("import time; time.sleep(3)\n" + service.read_text().replace("earliest", "latest"))
+    done = drill(folder, "--only", "baseline")
+    assert done.returncode == 0, done.stdout
+    assert "the inputs before its first fetch were not checked" in done.stdout
+
+
+@pytest.mark.exhaustive
+def test_the_wait_for_the_first_output_quotes_the_log(folder):
+    service = folder / "billing.py"
+    rejecting = "    print('no customer', flush=True); continue"
+    service.write_text(service.read_text().replace("    write_invoice(order)", rejecting))
+    command = [Path(sys.executable).with_name("kcontroller"), "drill", *OPTIONS, *COMMAND]
+    with subprocess.Popen(command, cwd=folder, stderr=subprocess.PIPE, text=True) as harness:
+        try:
+            assert any("check that it accepts the input's value" in line for line in harness.stderr)
+            assert "logs/command-0-0" in next(harness.stderr)
+            assert next(harness.stderr).strip() == "no customer"
+        finally:
+            harness.send_signal(signal.SIGINT)
+            harness.communicate()
+
+
+@pytest.mark.exhaustive
 def test_under_pytest_each_drill_is_a_test(folder):
     assert drill(folder, "--save", "billing.toml", "--singleton").returncode == 0
     selection = "baseline or second-copy or lost-transaction-reply"

@@ -143,6 +143,7 @@ def test_a_plugin_adds_a_drill(save, tmp_path, monkeypatch):
         (COMMAND, "no topic is named"),
         ((*PIPELINE, "--", "python app.py {bootstrap}"), "remove the quotes"),
         ((*PIPELINE, "KAFKA={bootstrap}", "python", "-u", "app.py"), "pass that with --env"),
+        (("--input", "orders", "--sink", "PGPASSWORD=open-sesame psql", *COMMAND), "starts with PGPASSWORD=, but no"),
         ((*PIPELINE, "--", "no-such-program", "{bootstrap}"), "no-such-program"),
         ((*PIPELINE, "--", "{python}", "app.py"), "does not get the brokers' address"),
         ((*PIPELINE, "--value", "17", *COMMAND), "without {n}, all records would be equal"),

@@ -174,14 +174,31 @@ class Applications:
 
     async def _report_waits(self) -> None:
         """These waits can take minutes, so it says what is missing."""
+        reported = ""
         while True:
             await self._clock.sleep_us(REPORT_US)
-            awaited = "its first output"
-            if not self._feed.of(TrafficRequests.kind):
-                awaited = "it to connect to Kafka; check that it takes its address from {bootstrap}"
-            elif self._watch is not None and (unread := self._watch.unread_inputs):
-                awaited = f"it to read {abridge(unread)}"
+            awaited = self._awaited()
             report_progress(f"the application has not begun to work; waiting for {awaited}")
+            if awaited != reported:
+                self._report_logs()
+            reported = awaited
+
+    def _awaited(self) -> str:
+        if not self._feed.of(TrafficRequests.kind):
+            return "it to connect to Kafka; check that it takes its address from {bootstrap}"
+        if self._watch is None or not self._watch.consumers.all:
+            return "its first output"
+        if unread := self._watch.unread_inputs:
+            return f"it to read {abridge(unread)}"
+        return "its first output; check that it accepts the input's value"
+
+    def _report_logs(self) -> None:
+        for workload, (_, copies) in self._applications.items():
+            if copies[0].client is None or self.is_helper(workload) or self._has_worked(workload):
+                continue
+            log, lines = copies[0].client.launch.last_output()
+            if lines:
+                report_progress("\n    ".join([f"the last lines of {log}:", *lines]))
 
     async def wait_before_restart(self, workload: str) -> None:
         """For a `produce` workload, it waits for all consumers."""

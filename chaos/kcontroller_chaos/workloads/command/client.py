@@ -83,7 +83,7 @@ class Client:
     """A running client. `follow` passes each of its steps to `on_step`."""
 
     def __init__(self, launch: Launch, process: Supervised, file: BinaryIO, clock: Clock, parser: StepParser) -> None:
-        self._launch = launch
+        self.launch = launch
         self._process = process
         self._parser = parser
         self._reader = LineReader(file, clock.now_us, started_us=parser.started_us, max_bytes=MAX_LINE_BYTES)
@@ -139,7 +139,7 @@ class Client:
         """Returns the exit status once all output is read. Raises EnvironmentFailure for invalid or too much output."""
         try:
             async with Nursery() as tasks:
-                tasks.start(self._wait_for_exit(), name=f"exit of {self._launch.name}")
+                tasks.start(self._wait_for_exit(), name=f"exit of {self.launch.name}")
                 while self.status is None:
                     await self._read(on_step)
                     await asyncio.tasks.sleep(POLL_S)
@@ -150,7 +150,7 @@ class Client:
             with suppress(*([InvalidStepError] if status or self.stopped or self.interrupted else [])):
                 self._parse(rest, on_step)
         except InvalidStepError as error:
-            raise self._launch.invalid(error) from None
+            raise self.launch.invalid(error) from None
         return status
 
     async def _wait_for_exit(self) -> None:
@@ -186,9 +186,9 @@ class Client:
             on_step(step)
 
     def _check_size(self) -> None:
-        if _is_oversized(self._launch):
+        if _is_oversized(self.launch):
             what = f"has printed more than {MAX_OUTPUT_BYTES >> 20} MiB, which could fill the disk"
-            raise self._launch.failure(what, "is it in a loop?")
+            raise self.launch.failure(what, "is it in a loop?")
 
 
 def _is_oversized(launch: Launch) -> bool:

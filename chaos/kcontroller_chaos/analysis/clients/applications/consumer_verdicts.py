@@ -22,11 +22,12 @@ from kcontroller_chaos.analysis.faults import all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.checking import Outcome, Verdict
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import WorkloadRespawned
+from pytest_kcontroller.model.history import TrafficRequests, WorkloadRespawned
 from pytest_kcontroller.utils.text import printable
 from pytest_kcontroller.utils.wording import abridge, pluralize
 
 MAX_EXAMPLE_CHARS = 80
+BEGAN_LATE = "began to read after that"
 _BUFFER_HINT = "if it only buffers its steps, flush stdout after each line"
 
 
@@ -102,7 +103,7 @@ class _Judge:
         if begins := [
             f"{lane.partition} up to offset {early[-1].offset}" for lane, early in too_early.items() if early
         ]:
-            verdict = verdict.except_for([f"{abridge(begins)}, because {self._consumer.name} began to read after that"])
+            verdict = verdict.except_for([f"{abridge(begins)}, because {self._consumer.name} {BEGAN_LATE}"])
         if late := len(channel.late.keys() & not_due):
             what = f"{pluralize(late, 'message')} of {channel.source!r} from after the wait for {self._consumer.name}"
             verdict = verdict.except_for([what])
@@ -153,6 +154,8 @@ class _Judge:
             if is_misprinted(printed, stored, stored - printed - {None}):
                 return describe_misprint(self._who, channel.source)
         elif channel.outputs and channel.places and not channel.has_match:
+            if self._history.of(TrafficRequests) and channel.source not in self._run.consumers.fetched:
+                return self._explain_no_start()  # the output is older, or from another input
             remedy = "give `produce` a `value` with {n}, or set the entry's `identity`"
             if channel.entry.by_number:
                 remedy = "put {n} in a field that the service passes on as text"
