@@ -38,6 +38,17 @@ def check_controllers(settings: ClusterSettings, *, on_kafka: bool, where: str =
         raise NotOnThisBackend(f"controllers={settings.controllers} {what}", where=where, hint=hint)
 
 
+def check_plugins_on_kafka(settings: ClusterSettings, where: str = "") -> None:
+    """Raises NotOnThisBackend for a selector that no built-in controller would run, and for a mutant."""
+    if (selectors := settings.own_selectors) and not settings.controllers:
+        what = f"Apache Kafka brokers do not support leader selectors: {selectors}"
+        hint = "set `controllers = 2`, so that built-in nodes control the brokers, or choose another backend"
+        raise NotOnThisBackend(what, where=where, hint=hint)
+    if settings.mutant:
+        what = f"Apache Kafka brokers do not support mutants: {settings.mutant}"
+        raise NotOnThisBackend(what, where=where, hint="remove the setting, or choose another backend")
+
+
 def _find_problem(settings: ClusterSettings, on_kafka: bool) -> tuple[str, str] | None:
     from pytest_kcontroller.infra.kafka import RELEASE
     from pytest_kcontroller.infra.kafka.sources import selected_source

@@ -8,6 +8,8 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.campaign.keys import ORIGIN
+from kcontroller_chaos.campaign.origin import has_marks_of_shrinking
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.security import PLAINTEXT
 from pytest_kcontroller.utils.text_files import decode, parse_toml
@@ -24,6 +26,8 @@ def asks_for_kafka(text: str) -> bool:
         return False
     if "system" in document:
         return False
+    if has_marks_of_shrinking(text, document) and ORIGIN not in document["campaign"]:
+        return False  # before 3.0.0, no key chose the backend
     if "drills" in document:
         return True
 

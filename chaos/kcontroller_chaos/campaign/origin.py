@@ -25,7 +25,7 @@ class Origin:
         """The document is not validated yet. Files from before 3.0.0 lack the key, and are known by other marks."""
         head = document.get("campaign")
         stated = head.get(ORIGIN) if isinstance(head, Mapping) else None
-        is_shrunk = stated == SHRUNK or _has_marks_of_shrinking(text, document)
+        is_shrunk = stated == SHRUNK or has_marks_of_shrinking(text, document)
         return cls(stored, is_shrunk, is_copy=stated == COPY or path.name == copy_name(data))
 
     @property
@@ -43,7 +43,7 @@ def copy_name(content: bytes) -> str:
     return f"{hashlib.sha256(content).hexdigest()[:10]}.toml"
 
 
-def _has_marks_of_shrinking(text: str, document: Mapping[str, Any]) -> bool:
+def has_marks_of_shrinking(text: str, document: Mapping[str, Any]) -> bool:
     """Users keep the comment alone, so the keys that `shrink` wrote in every release count too."""
     if _SHRUNK_COMMENT not in text.partition("\n")[0]:
         return False

@@ -3,11 +3,13 @@
 import json
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from confluent_kafka.admin import AdminClient, ConfigResource
 
+from kcontroller_chaos import search
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.backend_runs import PROGRAM, run_on_kafka
@@ -163,3 +165,21 @@ def test_settings_that_the_release_rejects_or_ignores(kafka_release: KafkaReleas
     ran = run_on_kafka(INVALID, tmp_path)
     assert "status 1: ConfigException: Invalid value 0 for configuration num.io.threads" in ran.stdout, ran.stdout
     assert "Kafka 3.9.1 has no setting 'zookeeper.sync.time.ms'" in ran.stdout, ran.stdout
+
+
+@pytest.mark.exhaustive
+def test_a_stored_schedule_replays_with_a_setting_that_its_release_ignores(kafka_release, tmp_path):
+    """Release 2.1.0 accepted this on Kafka 4."""
+    kafka_release("4.4.0")
+    campaign = """
+    campaign = { name = "ignored", duration_s = 1 }
+    cluster = { nodes = 1, kafka_release = "4.4.0", config."leader.imbalance.per.broker.percentage" = 10 }
+    topics = [{ name = "orders" }]
+    workload = [{ kind = "produce", ready_s = 30 }]
+    thresholds = { faults_applied = 0, operations_ok = 0 }
+    """
+    new = search.RunSpec(campaign=campaign, out=tmp_path)
+    (refused,) = search.run(new)
+    (replayed,) = search.run(replace(new, schedule=search.StoredSchedule(1, ())))
+    assert "Kafka 4.4.0 has no setting" in refused.error
+    assert replayed.verdict == "held"

@@ -15,7 +15,14 @@ faults = [{ kind = "kill", target = "node:0", at_s = 0.5, duration_s = 1 }]
 """
 RELEASE = f'{HEAD}cluster.kafka_release = "4.4.0"\n'
 SECURE = f'{HEAD}cluster.security = "SASL_PLAINTEXT"\n'
+SHRUNK_BY_2_1 = """# four seed 1, minimised by `kcontroller shrink`.
+campaign = { name = "four", duration_s = 2 }
+cluster.kafka_release = "3.9.1"
+thresholds.faults_applied = 0
+"""
 IMPLIED = {
+    "an earlier release's shrunk campaign": (SHRUNK_BY_2_1, "process"),
+    "a shrunk campaign": (SHRUNK_BY_2_1.replace("2 }", '2, origin = "shrunk" }'), "kafka"),
     "release": (RELEASE, "kafka"),
     "security": (SECURE, "kafka"),
     "an option of vary": (f'{HEAD}[vary.g]\nusual = {{}}\nold.cluster.kafka_release = "2.8.2"', "kafka"),
@@ -68,6 +75,13 @@ def test_a_command_checks_the_campaign_against_kafka(pytester, capsys, command):
     file = pytester.makefile(".toml", four=CONTROLLER_FAULT)
     assert main([*command.split(), str(file)]) == 2
     assert "which Kafka 4 does not have" in capsys.readouterr().err
+
+
+def test_a_selector_on_kafkas_controller_is_refused_before_a_run_is_stored(pytester, capsys):
+    text = RELEASE.replace("4.4.0", "3.9.1") + 'cluster.selectors.offline = "least-loaded"'
+    assert main(["campaign", "run", str(pytester.makefile(".toml", four=text))]) == 2
+    assert "do not support leader selectors" in capsys.readouterr().err
+    assert not (pytester.path / "runs").exists()
 
 
 def test_the_plan_is_that_of_a_run_on_kafka(pytester, capsys):
