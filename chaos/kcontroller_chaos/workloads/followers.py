@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from contextlib import closing
 from dataclasses import dataclass
+from itertools import islice
 
 from kcontroller_chaos.analysis.clients.applications.logs import Log
 from kcontroller_chaos.workloads.command.client import Launch
@@ -32,6 +33,8 @@ REQUEST_S = 2.0
 """The timeout of one request, before KC_TIMEOUT_SCALE."""
 STUCK_US = 5_000_000
 """A transaction that stays open for longer may hide the application's progress."""
+MAX_UNMATCHED = 10
+"""How many lines without a message a run keeps, to explain a mismatch. A table may have all rows of earlier runs."""
 
 _Line = tuple[bytes, int]
 """The identity of a sink's message, and which of its copies this is."""
@@ -199,10 +202,13 @@ class SinkFollower(Follower):
     def _records(self, output: bytes) -> list[tuple[_Line, ConsumedRecord]]:
         """Returns the messages, each with a key that stays the same if its line moves or changes."""
         lines = list(filter(bytes.strip, output.splitlines()))
-        self._known = {line: self._known.get(line) or self._split(line) for line in lines}
+        self._known = {line: self._known[line] if line in self._known else self._split(line) for line in lines}
+        unmatched = islice((line for line in lines if not self._known[line]), MAX_UNMATCHED)
+        messages = [(line, mask_bytes(line)) for line in unmatched]
+        messages += (message for line in lines for message in self._known[line])
         copies = Counter[bytes]()
         records: list[tuple[_Line, ConsumedRecord]] = []
-        for identity, value in (message for line in lines for message in self._known[line]):
+        for identity, value in messages:
             copies[identity] += 1
             records.append(((identity, copies[identity]), self._record(len(records), value)))
         return records
@@ -210,12 +216,12 @@ class SinkFollower(Follower):
     def _split(self, line: bytes) -> list[tuple[bytes, bytes]]:
         """A line with several numbers, such as a JSON array, is a message for each."""
         identities = self._identify(self._record(0, line))
-        if len(identities) > 1:
+        if len(identities) != 1:
             return [(identity, identity) for identity in identities]
         masked = mask_bytes(line)
         if masked != line and self._identify(self._record(0, masked)) == identities:  # a guess may be wrong
             line = masked
-        return [(identities[0] if identities else line, line)]
+        return [(identities[0], line)]
 
     def _record(self, offset: int, value: bytes) -> ConsumedRecord:
         return ConsumedRecord(

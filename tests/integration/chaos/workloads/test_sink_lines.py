@@ -40,6 +40,11 @@ def test_a_line_with_several_numbers_is_a_message_for_each(tmp_path):
     assert messages(tmp_path, b"[%b, %b]\n" % (A, B)) == [A, B]
 
 
+def test_only_a_few_rows_of_earlier_runs_are_kept(tmp_path):
+    older = [b"%d" % number for number in range(900_000_000, 900_001_000)]
+    assert messages(tmp_path, b"\n".join([*older, A])) == [*older[:10], A]
+
+
 def test_a_guessed_secret_is_masked_unless_it_identifies_the_message(tmp_path):
     add_secret("swordfish", is_guessed=True)
     add_secret(B.decode(), is_guessed=True)
