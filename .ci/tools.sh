@@ -11,7 +11,15 @@ wine=$work/wine
 dockerd=
 patroni=
 installers=()
-rm -rf --one-file-system "$work"
+
+remove_work() {
+  # A killed daemon leaves its mounts behind.
+  { findmnt --raw --noheadings --output TARGET || true; } | { grep -F -- "$work/" || true; } | sort --reverse |
+    xargs --no-run-if-empty umount || true
+  rm -rf --one-file-system "$work" ${patroni:+"$patroni"}
+}
+
+remove_work
 mkdir -p "$work" "$tools/bin"
 
 stop_tools() {
@@ -21,10 +29,7 @@ stop_tools() {
     kill "$dockerd" 2>/dev/null || true
     wait "$dockerd" 2>/dev/null || true
   fi
-  # A killed daemon leaves its mounts behind.
-  { findmnt --raw --noheadings --output TARGET || true; } | { grep -F -- "$work/" || true; } | sort --reverse |
-    xargs --no-run-if-empty umount || true
-  rm -rf --one-file-system "$work" ${patroni:+"$patroni"}
+  remove_work
 }
 
 have() { command -v "$1" >/dev/null; }
