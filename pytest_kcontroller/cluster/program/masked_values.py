@@ -20,15 +20,15 @@ def mask_secrets_of(commands: Iterable[Sequence[str]], env: Mapping[str, str], e
         if is_secret(name, value):
             add_secret(expand(value), is_guessed=True)
     mask_references("\n".join(written))
-    _mask_inherited_secrets()
+    for value in inherited_secrets():
+        hide_secrets(value, _add)
+        add_secret(value, is_guessed=True)
 
 
-def _mask_inherited_secrets() -> None:
-    """CI passes secrets in the environment, and uploads the programs' logs."""
-    for name, value in os.environ.items():
-        if is_secret(name, value) and not os.path.isabs(value):  # noqa: PTH117 - such as the path of a key file
-            hide_secrets(value, _add)
-            add_secret(value, is_guessed=True)
+def inherited_secrets() -> list[str]:
+    """CI passes secrets in the environment, and uploads what the programs wrote."""
+    values = (value for name, value in os.environ.items() if is_secret(name, value))
+    return [value for value in values if not os.path.isabs(value)]  # noqa: PTH117 - such as the path of a key file
 
 
 def mask_references(text: str) -> None:

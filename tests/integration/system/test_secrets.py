@@ -170,6 +170,17 @@ def test_a_test_masks_the_secrets_of_its_own_system_only(project, kc_system):
     assert masking.mask(SECRET) == SECRET
 
 
+def test_an_inherited_secret_in_a_znode_reaches_no_file(project, monkeypatch):
+    monkeypatch.setenv("LOGIN", "me")
+    monkeypatch.setenv("DB_PASSWORD", f"{MARK}-of-the-shell")
+    Path("app.toml").write_text(f'{HEAD}system = {{ command = "{{python}} node.py {{zk}} x", ready = "log:given" }}')
+
+    kcontroller("campaign", "run", "app.toml")
+
+    assert "log.1" in files_with("*****", project / "runs")
+    assert files_with(MARK, project / "runs") == set()
+
+
 def test_a_guessed_secret_that_is_a_lock_changes_no_claim(project, kc_system):
     lock = "/app/refresh-lock"
     Path("node.py").write_text(CLAIMS)
