@@ -71,7 +71,7 @@ class DrillBatch(Batch):
         violations = [entry["seen"] for entry in run.invariants if entry["verdict"] == Outcome.VIOLATED]
         yield from violations or [run.error or describe.failure_cause(run)]
         yield from advice_lines(run)
-        if self.has_secrets:
+        if self.has_secrets and run.directory is not None:
             yield f"its files are in {run.directory}; to repeat it, run this command with --only {_name(run.spec)}"
         else:
             yield f"to repeat it: {describe.replay_command(run)}"
