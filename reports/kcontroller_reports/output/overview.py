@@ -88,7 +88,7 @@ def build_overview(summary: Summary, shortfalls: Sequence[Shortfall] = ()) -> Ov
     return Overview(
         title=_named("drill" if all(row.drill for row in summary.campaigns) else "campaign", summary.facts["campaign"]),
         header=_header(summary),
-        verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known),
+        verdicts=verdicts({outcome: summary.count(outcome) for outcome in OUTCOMES}, summary.known, summary.campaigns),
         status=build_status(summary, found, shortfalls),
         campaigns=campaigns,
         limits=_current_limits(single),

@@ -111,6 +111,12 @@ def test_drills_are_one_table_with_their_figures_and_the_first_bad_commit(report
         assert re.search(r"cut\W+violated\W+did not recover", text)
 
 
+def test_the_banner_does_not_count_a_drill_that_did_not_apply_as_held(report, page):
+    assert page.locator(".verdict .skipped").inner_text() == "1 not applicable"
+    assert page.locator(".verdict .held").count() == 0
+    assert [text for _, text in report.overview.verdicts] == ["4 of 6 runs violated", "1 held", "1 not applicable"]
+
+
 def test_a_drill_that_did_not_apply_is_skipped_in_junit(report):
     root = ElementTree.parse(report.page.with_name("junit.xml"))
     assert [case.get("classname") for case in root.iterfind(".//testcase[skipped]")] == ["shop-drawn-6"]
