@@ -22,6 +22,9 @@ kcontroller() {
         "campaign run") command kcontroller "$@" --backend sim --seeds 1..2;;
         compare*) command kcontroller "$@" --seeds 1..2;;
         "conform --jars") ;;  # test_conform_sources.py has a directory of jars
+        "drill --input")  # the jar is the reader's; test_drills.py runs real services
+            touch billing.jar
+            command kcontroller drill --save drills.toml "${@:2}";;
         hunt*) command kcontroller "$@" --max-runs 1 --jobs 1;;
         *) command kcontroller "$@";;
     esac

@@ -103,7 +103,8 @@ def test_reports_of_three_clients_transactions_and_removed_records(
     kafka_release: KafkaReleases, kcluster: KCluster
 ) -> None:
     kcluster.create_topic("orders")
-    orders, servers = kcluster.track("orders"), kcluster.bootstrap_servers
+    orders = kcluster.track("orders", allow_duplicates=True)  # only their offsets tell three records apart
+    servers = kcluster.bootstrap_servers
     producer = confluent_kafka.Producer(
         {"bootstrap.servers": servers, "transactional.id": "t", "compression.type": "gzip"}
     )

@@ -180,10 +180,10 @@ def test_outages_are_aggregated_by_fault_with_what_was_measured(spark, tmp_path)
     found = summarize_outages(read_rows(spark, find_sources(spark, [tmp_path])))
 
     assert rows(found.by_fault) == [
-        ("process", None, 0, 0, 7, True, "a-1", False, (), 0, 0, (), None, None),
-        ("process", "kill", 3, 2, 50, False, "a-2", False, (), 0, 0, (), None, None),
-        ("process", "pause", 3, 1, 0, False, None, False, (), 0, 0, (), None, None),
-        ("sim", "partition:all", 1, 0, None, False, None, False, (), 0, 0, (), None, None),
+        ("process", None, 0, 0, 7, True, "a-1", False, (), 0, 0, (), None, None, None, 0),
+        ("process", "kill", 3, 2, 50, False, "a-2", False, (), 0, 0, (), None, None, None, 0),
+        ("process", "pause", 3, 1, 0, False, None, False, (), 0, 0, (), None, None, None, 0),
+        ("sim", "partition:all", 1, 0, None, False, None, False, (), 0, 0, (), None, None, None, 0),
     ]
     assert rows(found.coverage) == [
         ("process", 4, False, 2, 20, 1, 2_500_000, 2, ("x", "y"), False, False, (None, 0.5, 30), (None, 6)),
