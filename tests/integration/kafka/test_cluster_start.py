@@ -1,11 +1,12 @@
 """What makes a cluster of Kafka's brokers start faster changes nothing that a test can see."""
 
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import psutil
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from pytest_kcontroller.infra.cache import cache_directory
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths
@@ -17,6 +18,16 @@ GROUPS = [f"group-{number}" for number in range(6)]
 
 def consumer_of(kcluster, group):
     return closing(Consumer(kcluster.client_config() | {"group.id": group}))
+
+
+def committed(consumer):
+    """Returns None while the group's new coordinator has not yet taken over."""
+    try:
+        return consumer.committed([TopicPartition("orders", 0)], timeout=60)
+    except KafkaException as error:
+        if error.args[0].code() not in (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_LOAD_IN_PROGRESS):
+            raise
+        return None
 
 
 @pytest.mark.exhaustive
@@ -40,7 +51,8 @@ def test_commits_in_an_offsets_topic_of_kafkas_own_size_survive_a_restart(kclust
     kcluster.elect_preferred()
     for group in GROUPS:
         with consumer_of(kcluster, group) as consumer:
-            assert consumer.committed([TopicPartition("orders", 0)], timeout=60)[0].offset == 7
+            (partition,) = kcluster.wait_until(partial(committed, consumer), description=f"a coordinator for {group}")
+            assert partition.offset == 7
     kcluster.check()
 
 
