@@ -25,7 +25,9 @@ def on_kafka(release, **settings):
     ("backend", "release", "left_out"),
     [("sim", None, NEW), pytest.param("kafka", "4.4.0", OLD, marks=[pytest.mark.exhaustive, pytest.mark.jvm])],
 )
-def test_a_run_leaves_out_the_layouts_configs_of_another_release(backend, release, left_out, tmp_path):
+def test_a_run_leaves_out_the_layouts_configs_of_another_release(backend, release, left_out, tmp_path, request):
+    if release:
+        request.getfixturevalue("kafka_release")(release)  # skips the test if the release is unavailable
     (tmp_path / "layout.txt").write_text(LAYOUT.format(f"{OLD},{NEW},retention.ms=9000000"))
     (tmp_path / "c.toml").write_text(CAMPAIGN)
     spec = search.RunSpec.from_file(tmp_path / "c.toml", backend=backend, kafka_release=release, out=tmp_path / "runs")
