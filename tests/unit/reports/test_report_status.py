@@ -4,7 +4,9 @@ from dataclasses import fields, replace
 
 import pytest
 
+from kcontroller_reports.aggregates.campaigns import CampaignRow
 from kcontroller_reports.aggregates.current import current_setups
+from kcontroller_reports.aggregates.drills import DrillFigures
 from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history.values import (
     Absence,
@@ -103,6 +105,13 @@ def test_the_worst_outcome_comes_first(outcomes, known, expected):
 )
 def test_an_incomplete_report_does_not_pass(outcomes, missing, expected):
     assert banner_outcome(verdicts(outcomes), missing=missing) == expected
+
+
+@pytest.mark.parametrize(("held", "expected"), [(1, "unknown"), (2, "held")])
+def test_the_banner_is_green_only_if_a_drill_applied(held, expected):
+    drill = DrillFigures("eviction", not_applicable=1)
+    row = CampaignRow("0", "eviction", False, "", (), {"held": held}, 0, frozenset(), drill)
+    assert banner_outcome(verdicts(row.outcomes, campaigns=[row]), missing=False) == expected
 
 
 @pytest.mark.parametrize(
