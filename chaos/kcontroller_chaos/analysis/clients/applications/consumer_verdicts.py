@@ -5,6 +5,7 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.clients.applications.activity import relayed_activity
 from kcontroller_chaos.analysis.clients.applications.channels import Channel, Input, Lane, Stall
 from kcontroller_chaos.analysis.clients.applications.consumers import FIRST_SCHEMA, replay
 from kcontroller_chaos.analysis.clients.applications.expectation import records_of
@@ -22,7 +23,7 @@ from kcontroller_chaos.analysis.faults import all_fault_periods, describe_faults
 from kcontroller_chaos.analysis.intervals import FOREVER, seconds
 from kcontroller_chaos.checking import Outcome, Verdict
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.model.history import TrafficRequests, WorkloadRespawned
+from pytest_kcontroller.model.history import TrafficProduced, TrafficRequests, WorkloadRespawned
 from pytest_kcontroller.utils.text import printable
 from pytest_kcontroller.utils.wording import abridge, pluralize
 
@@ -112,7 +113,7 @@ class _Judge:
 
     def _verdict(self, checks: int) -> Verdict:
         consumer = self._consumer
-        if why := self._why_unreadable():
+        if why := self._why_unreadable() or self._why_output_elsewhere():
             return Verdict.unknown(why)
         is_late = (consumer.first_us or 0) > self._run.consumers.faults.first_us
         if consumer.first_us is None or (is_late and not consumer.has_start):  # at `latest`, it may skip the rest
@@ -161,6 +162,19 @@ class _Judge:
                 remedy = "put {n} in a field that the service passes on as text"
             return f"no message in {self._output} matches a record of {channel.source!r}; {remedy}"
         return ""
+
+    def _why_output_elsewhere(self) -> str:
+        """An output topic that stays empty may be misnamed, if a topic that nothing checks got records."""
+        entry = self._channel.entry
+        if entry is None or entry.command or self._channel.outputs or not any(self._missing.values()):
+            return ""
+        unchecked = relayed_activity(self._history.of(TrafficProduced)).acknowledged_topics
+        for consumer in self._run.consumers.all.values():
+            unchecked -= {*consumer.application.input_topics, *consumer.application.outputs}
+        if not unchecked:
+            return ""
+        topics = abridge([repr(topic) for topic in sorted(unchecked)])
+        return f"nothing arrived in {self._output}, but a client wrote to {topics}; check the name of the output topic"
 
     def _why_unfollowed(self) -> str:
         """Nothing has waited for a record that only the final read returned."""

@@ -34,6 +34,14 @@ def pipeline(*results):
     return run.fetch(1, 0, "out-0").write(3, "next-sink-0", *results)
 
 
+def produced_to(topic, *outputs):
+    """`own` commits all three orders, and the relay sees records for `topic`."""
+    counts = {f"{topic}-0": 3}
+    settings = {"client_id": "app", "acks": -1, "idempotent": True, "transactional": False}
+    run = orders(*outputs).commit(2, 3)
+    return run.event(2, "traffic.produced", sent=counts, acknowledged=counts, ends=counts, **settings)
+
+
 def with_one_key():
     run = ConsumerRun(expect=[RELAY | {"identity": "key"}]).fetch(1)
     for value in ("a", "b"):
@@ -69,6 +77,9 @@ RUNS = {
         ConsumerRun(consumes=["in"], group="h").join(1).fetch(1).input(1, "a").commit(2, 1),
         "unknown: *its `group` is 'h', but 'in' was read by g;*",
     ),
+    "a misspelt output": (produced_to("outs"), "unknown: nothing arrived in 'out', but a client wrote to 'outs'*"),
+    "no output anywhere": (produced_to("in"), "violated: *lost 3 messages*no output appeared at all*"),
+    "a loss beside an unchecked topic": (produced_to("audit", f"{A}", f"{C}"), B_IS_LOST),
     "the nanoseconds of a timestamp": (orders(f"{A} 12:00:00.{B}Z", f"{C}"), B_IS_LOST),
     "an output without a number": (orders("heartbeat 999999999", f"{A} {B} {C}"), HELD),
     "no output with a number": (orders("paid"), "unknown: *put {n} in a field*"),
