@@ -67,8 +67,8 @@ def test_the_second_broker_maps_the_classes_of_the_first(
     release = kafka_release(RELEASE)
     monkeypatch.setenv("KCONTROLLER_CACHE", str(tmp_path / "cache"))
     release.start_broker(zookeeper, id=1).stop()
-    (kept,) = (tmp_path / "cache" / "classes").glob("kafka-broker-*")
     pid = release.start_broker(zookeeper, id=2).pid
+    (kept,) = (tmp_path / "cache" / "classes").glob("kafka-server-*.jsa")
     assert pid is not None
     assert str(kept) in [mapped.path for mapped in psutil.Process(pid).memory_maps()]
 
