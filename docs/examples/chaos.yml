@@ -6,7 +6,7 @@
 name: chaos
 
 env:
-  WHEEL: ./_vendor/pytest_kcontroller-3.0.0.dev0-py3-none-any.whl
+  WHEEL: ./_vendor/pytest_kcontroller-3.0.0-py3-none-any.whl
   # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
   PROCESS_CAMPAIGNS: demote.toml
   SIM_CAMPAIGNS: builtin:plugins builtin:explore
